@@ -215,14 +215,15 @@ fn tmpfs(app: &mut App<'_>, node: &Node, context: &mut Context<'_>) -> Result<()
     let text = context.text(node)?;
     let (path, options) = text.split_once(':').unwrap_or((text, Text::default()));
     let mut size = None;
-    for option in context
-        .known(&options, &node.location)?
-        .split(',')
-        .filter(|option| !matches!(*option, "" | "rw" | "exec"))
-    {
-        match option.strip_prefix("size=") {
-            Some(bytes) => size = Some(parse_size(bytes).ok_or_else(|| node.error(BAD_SIZE))?),
-            None => context.report.warn(&node.location, "A tmpfs keeps only its size. Options such as `noexec`, `mode` and `uid` are left out."),
+    for option in options.split(|letter| letter == ',') {
+        let (name, value) = option.split_once('=').unwrap_or((option, Text::default()));
+        match context.known(&name, &node.location)? {
+            "rw" | "exec" => {}
+            "size" => {
+                let bytes = context.known(&value, &node.location)?;
+                size = Some(parse_size(bytes).ok_or_else(|| node.error(BAD_SIZE))?);
+            }
+            _ => context.report.warn(&node.location, "A tmpfs keeps only its size. Options such as `noexec`, `mode` and `uid` are left out."),
         }
     }
     let path = clean_path(&path);

@@ -40,7 +40,7 @@ const HARMLESS: [(&str, &str); 10] = [
 const NO_TERMINAL: &str = "A workload needs no terminal. Use `homelabctl exec` for a shell.";
 
 /// The settings that are left out although they have an effect, and what the user should know.
-const DROPPED: [(&str, &str); 13] = [
+const DROPPED: [(&str, &str); 14] = [
     ("cgroup", OWN_NAMESPACES),
     ("cgroup_parent", OWN_NAMESPACES),
     ("ipc", OWN_NAMESPACES),
@@ -64,6 +64,10 @@ const DROPPED: [(&str, &str); 13] = [
     (
         "post_start",
         "No hooks run. Put the command into the entrypoint.",
+    ),
+    (
+        "pre_start",
+        "No hooks run. Put the command into the entrypoint, or into a job.",
     ),
     (
         "pre_stop",

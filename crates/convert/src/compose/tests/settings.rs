@@ -213,3 +213,20 @@ fn a_refused_traefik_names_its_successor() {
     file("services:\n  t:\n    image: traefik:3\n    volumes: ['/var/run/docker.sock:/var/run/docker.sock']")
         .reports(Severity::Error, 4, "module `proxy`");
 }
+
+#[test]
+fn a_tmpfs_needs_no_value_for_an_option_that_is_left_out() {
+    service("tmpfs: ['/run:uid=${OWNER},size=8m']")
+        .has(r#"size = "8MiB""#)
+        .reports(Severity::Warning, 4, "keeps only its size");
+    for options in ["size=${SIZE}", "${OPTIONS}"] {
+        service(&format!("tmpfs: ['/run:{options}']")).reports(Severity::Error, 4, "unset");
+    }
+}
+
+#[test]
+fn a_hook_before_the_start_is_left_out_with_a_warning() {
+    service("pre_start: [{command: [prepare]}]")
+        .has("homelab_app")
+        .reports(Severity::Warning, 4, "No hooks run");
+}

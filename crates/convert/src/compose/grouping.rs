@@ -3,6 +3,7 @@
 //! Each pass of a run collects the [`StackRequirements`] of all projects. The next pass follows the [`Grouping`] that they give.
 
 mod names;
+mod networks;
 mod volumes;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -11,6 +12,7 @@ use super::app::host_label;
 use super::neighbours::Index;
 use super::network::Existing;
 use crate::hcl::Names;
+pub(super) use networks::Lender;
 use volumes::Overlap;
 pub(super) use volumes::{MountKind, STACK_VOLUME, VolumeClaim};
 
@@ -23,6 +25,10 @@ pub(super) struct StackRequirements {
     /// The other host names of its apps.
     pub(super) aliases: BTreeSet<String>,
     pub(super) private_networks: BTreeSet<String>,
+    /// The names of its containers that have a network of their own → their resources.
+    pub(super) containers: BTreeMap<String, String>,
+    /// The containers of other projects whose network it uses.
+    pub(super) borrowed: BTreeSet<String>,
     pub(super) prevents_isolation: bool,
 }
 
@@ -62,6 +68,8 @@ pub(super) struct Grouping {
     /// The error says why a source can't be a part of a shared volume.
     volumes: HashMap<MountId, Result<SharedVolume, String>>,
     stacks: HashMap<String, JointStack>,
+    /// By the project and the container whose network it uses.
+    networks: HashMap<(String, String), Lender>,
 }
 
 impl Grouping {
@@ -82,6 +90,8 @@ impl Grouping {
                 grouping.record(&overlap, overlap.obstacle.as_deref(), projects);
             }
         }
+        let loans = networks::loans(projects);
+        joint.extend(loans.iter().filter_map(|loan| loan.overlap(projects)));
         let mut taken = Names::default();
         for name in projects
             .iter()
@@ -100,6 +110,9 @@ impl Grouping {
             for overlap in overlaps {
                 grouping.record(overlap, obstacle.as_deref(), projects);
             }
+        }
+        for loan in loans {
+            loan.record(projects, &mut grouping);
         }
         grouping
     }

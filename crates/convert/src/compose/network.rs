@@ -28,6 +28,8 @@ use membership::{Membership, Mode};
 pub(super) struct Topology {
     /// The position of each app with `network_of` → that of the app that has the network.
     pub(super) owners: BTreeMap<usize, usize>,
+    /// The positions of the apps that use the network of an app in another project.
+    pub(super) borrowers: BTreeSet<usize>,
     pub(super) private: PrivateNetworks,
 }
 
@@ -66,8 +68,10 @@ pub(super) fn convert(
     }
     warn_of_separation(apps, &memberships, context);
     names::write_aliases(apps, &memberships, context);
+    let (owners, borrowers) = sidecar::convert(apps, &memberships, context);
     Topology {
-        owners: sidecar::convert(apps, &memberships, context),
+        owners,
+        borrowers,
         private,
     }
 }

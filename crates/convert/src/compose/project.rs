@@ -52,6 +52,7 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
     }
     let has_stack = apps.len() > 1
         || !volumes.is_empty()
+        || context.joint_stack().is_some()
         || !routes.is_empty()
         || apps.iter().any(isolation::is_internal);
     let stack = has_stack.then(|| stack::address(context));
@@ -94,7 +95,8 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
                 .child("placement")
                 .set("member", member(location, context));
         }
-        let has_clients = topology.owners.values().any(|owner| *owner == position);
+        let has_clients = topology.owners.values().any(|owner| *owner == position)
+            || context.neighbours.grouping.is_lender(&app.address());
         let hint = stateless_hint(&app).filter(|_| !has_clients);
         let mut block = app.finish(context);
         block.comments.extend(hint.map(str::to_owned));

@@ -144,6 +144,14 @@ impl Routes {
         let mut by_owner = BTreeMap::<usize, Vec<Site>>::new();
         for (position, app) in apps.iter().enumerate() {
             if let Some(sites) = self.found.remove(&app.label) {
+                if topology.borrowers.contains(&position) {
+                    let reason = "has a route, but uses the network of another project";
+                    let cure = "Move the labels to the service that has the network";
+                    context
+                        .report
+                        .ok::<()>(Err(app.refuse(&sites[0].location, reason, cure)));
+                    continue;
+                }
                 let owner = *topology.owners.get(&position).unwrap_or(&position);
                 by_owner.entry(owner).or_default().extend(sites);
             }

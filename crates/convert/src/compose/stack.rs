@@ -79,7 +79,7 @@ impl Stack {
     /// Hands a project's part of a joint stack to the run, and reports what changes for the project.
     pub(super) fn join(self, joint: &JointStack, context: &mut Context<'_>) {
         let (name, file) = (&self.name, Location::of_file(&context.options.file));
-        context.report.warn(&file, format!("The project joins the stack {name}, because it shares a volume with other projects. All apps there reach each other on any port. They also move and restore together."));
+        context.report.warn(&file, format!("The project joins the stack {name}, because it shares a volume or the network of an app with other projects. All apps there reach each other on any port. They also move and restore together."));
         if let Some(other) = joint
             .opened_by
             .as_ref()
@@ -156,7 +156,7 @@ impl Stack {
         stack.comments.insert(
             0,
             format!(
-                "These projects share volumes: {projects}. The converter never changes this file."
+                "These projects share volumes or the network of an app: {projects}. The converter never changes this file."
             ),
         );
         hcl::file(&name, &Vec::from_iter(variable.into_iter().chain([stack])))

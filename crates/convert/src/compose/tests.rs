@@ -10,6 +10,7 @@ mod input;
 mod isolation;
 mod jobs;
 mod joint_stacks;
+mod lent_networks;
 mod network_modes;
 mod networks;
 mod parts;

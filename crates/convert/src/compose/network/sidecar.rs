@@ -1,39 +1,97 @@
 //! Converts `network_mode: service:…` and `container:…` to `network_of`.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use super::membership::{Membership, Mode};
 use super::names::Rank;
 use crate::compose::app::App;
 use crate::compose::context::Context;
+use crate::compose::grouping::Lender;
 use crate::hcl::Expr;
+
+const PAST_VPN: &str =
+    "Without that network its traffic would take another way, such as past a VPN";
 
 /// What is wrong, and what to do instead.
 type Refusal = (String, String);
 
-/// Returns the position of each client, with that of the app that has the network.
+/// Who has the network of a client.
+enum Owner<'m> {
+    Here(usize),
+    /// The name of a container that the project doesn't have.
+    Elsewhere(&'m str),
+}
+
+/// Returns the position of each client with that of the app that has the network, and the clients of other projects' apps.
 pub(super) fn convert(
     apps: &mut [App<'_>],
     memberships: &[Membership<'_>],
     context: &mut Context<'_>,
-) -> BTreeMap<usize, usize> {
+) -> (BTreeMap<usize, usize>, BTreeSet<usize>) {
     let directory = Directory::new(apps, memberships, &context.compose_name);
-    let mut owners = BTreeMap::new();
+    for (container, position) in &directory.containers {
+        let (app, mode) = (&apps[*position], &memberships[*position].mode);
+        if !app.is_job() && matches!(mode, Mode::Bridge | Mode::Host(_)) {
+            let containers = &mut context.exports.needs.containers;
+            containers.insert(container.clone(), app.address());
+        }
+    }
+    let (mut owners, mut borrowers) = (BTreeMap::new(), BTreeSet::new());
     for (client, membership) in memberships.iter().enumerate() {
         let (Mode::Service(_, location) | Mode::Container(_, location)) = &membership.mode else {
             continue;
         };
-        let owner = directory
+        let address = directory
             .owner_of(client, memberships)
-            .and_then(|owner| check(&apps[client], &apps[owner]).map(|()| owner))
+            .and_then(|owner| match owner {
+                Owner::Here(owner) => {
+                    check(&apps[client], &apps[owner])?;
+                    owners.insert(client, owner);
+                    Ok(Some(apps[owner].address()))
+                }
+                Owner::Elsewhere(name) => {
+                    borrowers.insert(client);
+                    borrow(&apps[client], name, context)
+                }
+            })
             .map_err(|(reason, cure)| apps[client].refuse(location, &reason, &cure));
-        if let Some(owner) = context.report.ok(owner) {
-            let name = Expr::Code(format!("{}.name", apps[owner].address()));
+        if let Some(address) = context.report.ok(address).flatten() {
+            let name = Expr::Code(format!("{address}.name"));
             apps[client].body.set("network_of", name).origin(location);
-            owners.insert(client, owner);
         }
     }
-    owners
+    (owners, borrowers)
+}
+
+/// Returns the resource of the other project's app, once the run has put both projects into one stack.
+fn borrow(
+    client: &App<'_>,
+    name: &str,
+    context: &mut Context<'_>,
+) -> Result<Option<String>, Refusal> {
+    let container = name.to_lowercase();
+    let lender = context
+        .neighbours
+        .grouping
+        .lender(&context.project, &container);
+    context.exports.needs.borrowed.insert(container);
+    let address = match lender {
+        Some(Lender::App(address)) => Some(address.clone()),
+        Some(Lender::Missing) => {
+            return Err((
+                format!(
+                    "uses the network of {name}, but can't share a stack with exactly one new app of that name. {PAST_VPN}"
+                ),
+                "Convert both projects in one run, or put both into one project with `include`"
+                    .to_owned(),
+            ));
+        }
+        None => None,
+    };
+    if client.is_job() {
+        return Err(job_refusal(name, client));
+    }
+    check_ports(client, name).map(|()| address)
 }
 
 /// The positions of the apps by their names in Docker.
@@ -62,21 +120,23 @@ impl<'a> Directory<'a> {
     }
 
     /// Follows a chain of clients to its end, because `network_of` must name the app that has the cards.
-    fn owner_of(
+    fn owner_of<'m>(
         &self,
         mut position: usize,
-        memberships: &[Membership<'_>],
-    ) -> Result<usize, Refusal> {
+        memberships: &'m [Membership<'_>],
+    ) -> Result<Owner<'m>, Refusal> {
         for _ in memberships {
-            let (name, next) = match &memberships[position].mode {
-                Mode::Service(name, _) => (name, self.services.get(name.as_str())),
-                Mode::Container(name, _) => (name, self.containers.get(&name.to_lowercase())),
-                _ => return Ok(position),
+            position = match &memberships[position].mode {
+                Mode::Service(name, _) => *self.services.get(name.as_str()).ok_or_else(|| (
+                    format!("uses the network of {name}, which is not a converted service of this project. {PAST_VPN}"),
+                    "Put both into one project with `include`".to_owned(),
+                ))?,
+                Mode::Container(name, _) => match self.containers.get(&name.to_lowercase()) {
+                    Some(next) => *next,
+                    None => return Ok(Owner::Elsewhere(name)),
+                },
+                _ => return Ok(Owner::Here(position)),
             };
-            position = *next.ok_or_else(|| (
-                format!("uses the network of {name}, which is not a converted service of this project. Without that network its traffic would take another way, such as past a VPN"),
-                "Put both into one project with `include`".to_owned(),
-            ))?;
         }
         Err((
             "gets its network from services that name each other in a circle".to_owned(),
@@ -87,23 +147,32 @@ impl<'a> Directory<'a> {
 
 fn check(client: &App<'_>, owner: &App<'_>) -> Result<(), Refusal> {
     let name = owner.service;
-    let ports = client.node.get("ports").and_then(|list| list.items().ok());
     if let Some(job) = [client, owner].into_iter().find(|one| one.is_job()) {
-        Err((
-            format!("uses the network of {name}, but a job can't share a network"),
-            format!("Convert with `--app {}` if it keeps running", job.service),
-        ))
+        Err(job_refusal(name, job))
     } else if owner.body.get("stack").is_none() {
         Err((
             format!("uses the network of {name}, which has none"),
             format!("Remove `network_mode` from {name}"),
         ))
-    } else if ports.is_some_and(|ports| !ports.is_empty()) {
-        Err((
-            "has `ports`, but no network of its own".to_owned(),
-            format!("Move them to {name}"),
-        ))
     } else {
-        Ok(())
+        check_ports(client, name)
     }
+}
+
+fn job_refusal(owner: &str, job: &App<'_>) -> Refusal {
+    (
+        format!("uses the network of {owner}, but a job can't share a network"),
+        format!("Convert with `--app {}` if it keeps running", job.service),
+    )
+}
+
+fn check_ports(client: &App<'_>, owner: &str) -> Result<(), Refusal> {
+    let ports = client.node.get("ports").and_then(|list| list.items().ok());
+    if ports.is_some_and(|ports| !ports.is_empty()) {
+        return Err((
+            "has `ports`, but no network of its own".to_owned(),
+            format!("Move them to {owner}"),
+        ));
+    }
+    Ok(())
 }

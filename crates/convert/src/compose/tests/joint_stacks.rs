@@ -109,7 +109,7 @@ fn a_tool_that_mounts_everything_joins_no_projects() {
     }
     let named = mounting("data:/d") + "volumes: {data: {external: true}}";
     projects(&[named.replace("nginx", "kopia/kopia"), named.clone(), named])
-        .has("share volumes: b, c.")
+        .has("of an app: b, c.")
         .says("a/compose.yaml", LOSS);
 }
 

@@ -164,6 +164,15 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: bridges::through_two_members,
     },
     Scenario {
+        name: "an_app_gets_its_bridge_while_another_apply_probes_the_member",
+        proves: "The apply waits for the other check of br_netfilter, and deletes its forward only if that stays.",
+        group: "service",
+        needs: &[],
+        seconds: 50,
+        tier: Tier::Scenarios,
+        run: bridges::beside_another_probe,
+    },
+    Scenario {
         name: "an_app_whose_incus_is_dead_is_unknown_and_not_down",
         proves: "With only Incus dead on a member, its app still answers, and `status` doesn't claim the opposite.",
         group: "service",

@@ -4,9 +4,11 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
+use serde_json::json;
 
 use super::address::{DB, WEB, app};
 use crate::lab::{Lab, NETWORK, VERSION_1};
+use crate::process::wait_until;
 use crate::proxy::{Fault, Trap, TrapTiming};
 use crate::scenario::Context;
 use crate::scenarios::{endpoint, exec_in, provider};
@@ -46,6 +48,42 @@ pub(super) fn first_two(context: &Context) -> Result<()> {
     ensure!(proxy.disarm().is_some(), "no app has asked for a bridge");
     expect_own_bridges(&lab).with_context(|| workspace.logged_warnings())?;
     workspace.expect_empty_plan()?;
+    lab.down()
+}
+
+/// The test acts as another apply, whose probe Incus has stored on `m2` but not checked yet.
+pub(super) fn beside_another_probe(context: &Context) -> Result<()> {
+    let lab = lab("other-probe")?;
+    let observer = lab.observer();
+    let forwards = format!("/1.0/networks/{NETWORK}/forwards");
+    let probe = format!("{forwards}/192.0.0.8?target=m2");
+    let body = json!({ "listen_address": "192.0.0.8" });
+    observer.request("POST", &format!("{forwards}?target=m2"), Some(&body))?;
+    for warning in observer.list("/1.0/warnings")? {
+        observer.request("DELETE", warning.as_str().context("no URL")?, None)?;
+    }
+
+    let proxy = context.proxy("other-probe", &lab)?;
+    let mut workspace = context.workspace_via(&proxy, "other-probe", "homelab")?;
+    workspace.inside(lab.operator()?);
+    workspace.main(&apps())?;
+    let apply = workspace.start_apply()?;
+    wait_until(
+        "the apply meets the probe",
+        Duration::from_secs(120),
+        || {
+            let mut seen = proxy.seen().into_iter();
+            Ok(seen
+                .any(|one| one.target.contains("/192.0.0.8") && one.target.contains("target=m2")))
+        },
+    )?;
+    sleep(Duration::from_secs(1));
+    ensure!(observer.exists(&probe)?, "the apply has deleted the probe");
+    // A change makes Incus check the module. The probe then stays, as after a killed apply.
+    observer.request("PUT", &probe, Some(&json!({ "description": "checked" })))?;
+    apply.wait()?.succeeded()?;
+    expect_own_bridges(&lab)?;
+    ensure!(!observer.exists(&probe)?, "the probe stays");
     lab.down()
 }
 

@@ -1,10 +1,12 @@
 //! Finds out whether the members have the kernel module `br_netfilter`.
 
+use core::time::Duration;
 use std::net::Ipv4Addr;
 
 use domain_fleet::observation::network::Network;
 use incus::network::forward::{self, ForwardPut};
-use incus::{network, os};
+use incus::{Request, network, os};
+use tokio::time::{Instant, sleep};
 
 use super::on;
 use crate::cluster::Cluster;
@@ -13,6 +15,11 @@ use crate::error::Error;
 
 /// The dummy address of RFC 7600, which gets no traffic.
 const PROBE_ADDRESS: Ipv4Addr = Ipv4Addr::new(192, 0, 0, 8);
+
+/// A probe that stays for this time was left by an interrupted apply.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(15);
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The reason why workloads can't reach services on their own bridge and member.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -74,20 +81,39 @@ async fn probe(cluster: &Cluster, bridge: &str, member: &Option<String>) -> Resu
         ..ForwardPut::default()
     };
     let _writing = cluster.reads.services.lock_forwards(member).await;
-    for request in [
-        forward::create(project, bridge, address, &empty),
-        forward::delete(project, bridge, address),
-    ] {
-        // Incus refuses if another apply uses the forward, or has left it behind. It has then checked already.
-        if let Err(error) = cluster
-            .client
-            .send(on(request, member))
-            .await
-            .map_err(Error::from)
-            && error.is_transient()
-        {
-            return Err(error);
-        }
+    let create = on(forward::create(project, bridge, address, &empty), member);
+    let is_created = is_accepted(cluster, create).await?;
+    if is_created || is_left_behind(cluster, bridge, member).await? {
+        let delete = on(forward::delete(project, bridge, address), member);
+        is_accepted(cluster, delete).await?;
     }
     Ok(())
+}
+
+/// Waits until another apply has deleted its probe. Returns `true` if the probe stays, as after a killed apply.
+///
+/// Incus stores a forward first, and then checks the module only if the forward still exists. An early delete would
+/// therefore hide the warning from both applies.
+async fn is_left_behind(
+    cluster: &Cluster,
+    bridge: &str,
+    member: &Option<String>,
+) -> Result<bool, Error> {
+    let began = Instant::now();
+    while began.elapsed() < PROBE_TIMEOUT {
+        let get = forward::get(&cluster.project, bridge, &PROBE_ADDRESS.to_string());
+        if !is_accepted(cluster, on(get, member)).await? {
+            return Ok(false);
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+    Ok(true)
+}
+
+/// Sends a request, and returns `false` if Incus refuses it. A transient error stays an error.
+async fn is_accepted<T>(cluster: &Cluster, request: Request<T>) -> Result<bool, Error> {
+    match cluster.client.send(request).await.map_err(Error::from) {
+        Err(error) if error.is_transient() => Err(error),
+        result => Ok(result.is_ok()),
+    }
 }

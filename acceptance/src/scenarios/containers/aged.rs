@@ -58,8 +58,12 @@ pub(super) fn run(context: &Context) -> Result<()> {
     thread::scope(|scope| {
         let run = scope.spawn(|| site.ctl("run long"));
         site.until("the job runs", || Ok(site.observer.has_process("long-g1")))?;
-        age(&site, home)?;
-        exit(&site, "long-g1", 0)?;
+        let ended = age(&site, home).and_then(|()| exit(&site, "long-g1", 0));
+        if ended.is_err() {
+            // The scope would wait for the job's timeout.
+            site.observer.stop("long-g1").ok();
+        }
+        ended?;
         run.join().ok().context("the command panicked")?
     })?;
     for (app, code) in [("db", 41), ("plain", 42)] {
@@ -129,16 +133,20 @@ fn age(site: &Site, member: &Member) -> Result<()> {
             && is_gone("long-g1")
             && !site.observer.exists(&format!("/1.0/images/{witness}"))?)
     })?;
-    member.wait_listed(&site.observer, "Online")?;
+    // Until its next heartbeat, Incus lists a restarted member as Online, but forwards no request to it.
+    site.until("the member answers", || {
+        site.observer.instance_state("long-g1").map(|_| true)
+    })?;
     site.wait_until_settled()
 }
 
 fn exit(site: &Site, workload: &str, code: u8) -> Result<()> {
     let path = format!("/1.0/instances/{workload}/files?path=/code");
-    let (status, _) = site
-        .observer
-        .exchange("POST", &path, &[], format!("{code}\n").as_bytes())?;
-    ensure!(status == 200, "{path} answers {status}");
+    let (status, answer) =
+        site.observer
+            .exchange("POST", &path, &[], format!("{code}\n").as_bytes())?;
+    let answer = String::from_utf8_lossy(&answer);
+    ensure!(status == 200, "{path} answers {status}: {answer}");
     Ok(())
 }
 

@@ -4,6 +4,7 @@
 //! from any other, so an error there would block the destroy of every app.
 
 pub(crate) mod consent;
+mod replacement;
 pub(crate) mod settings;
 
 use std::sync::{Arc, Mutex, PoisonError};
@@ -65,7 +66,7 @@ impl Strict {
     }
 
     /// Returns a refusal for each unknown setting of this resource.
-    pub(crate) fn check_settings(&self, type_name: &str, config: &Value) -> Diagnostics {
+    fn check_settings(&self, type_name: &str, config: &Value) -> Diagnostics {
         let typos = self
             .spelling()
             .map(|all| all.diagnostics(type_name, config));

@@ -10,7 +10,7 @@ use tfplugin::{
     UpdateRequest, Value,
 };
 
-use super::{announce, refused};
+use super::{announce, refused, replacement};
 use crate::session::Session;
 
 /// The resources in which `validate` only warns of a typo, each with a computed attribute that others rarely use.
@@ -67,6 +67,9 @@ impl Resource for Guarded {
             // A replacement would delete the resource before its create is refused.
             plan.requires_replace.clear();
         }
+        if plan.is_create() && !refusals.is_empty() {
+            plan.private = replacement::wrap(std::mem::take(&mut plan.private), &refusals);
+        }
         // OpenTofu would hide these behind the warnings of `validate`, which have the same summaries.
         let renamed = refusals.into_iter().map(|one| Diagnostic {
             summary: format!("{} stops the apply", one.summary),
@@ -76,11 +79,13 @@ impl Resource for Guarded {
             .extend(announce(Diagnostics::new(), renamed.collect()));
     }
 
-    async fn create(&self, request: CreateRequest, call: &Call) -> Applied {
+    async fn create(&self, mut request: CreateRequest, call: &Call) -> Applied {
         let refusals = self.refusals(&request.config);
         if refusals.has_errors() {
             return refused(Value::Null, Vec::new(), refusals);
         }
+        // The user may have corrected the file after saving the plan.
+        (request.private, _) = replacement::unwrap(request.private);
         self.inner.create(request, call).await
     }
 
@@ -117,6 +122,11 @@ impl Resource for Guarded {
     }
 
     async fn delete(&self, request: DeleteRequest, call: &Call) -> Applied {
+        let (prior, (private, refusals)) = (request.prior, replacement::unwrap(request.private));
+        if refusals.has_errors() {
+            return refused(prior, private, refusals);
+        }
+        let request = DeleteRequest { prior, private };
         self.inner.delete(request, call).await
     }
 

@@ -5,7 +5,7 @@ use anyhow::{Result, ensure};
 use crate::lab::{Incus, Kind, Lab, POOL};
 use crate::scenario::Context;
 use crate::scenarios::provider_for;
-use crate::workspace::Workspace;
+use crate::workspace::{Run, Workspace};
 
 const REFUSES: &str = "the apply refuses";
 
@@ -31,6 +31,14 @@ fn expect_refusal(workspace: &Workspace, text: &str, line: &str) -> Result<()> {
         run.output
     );
     Ok(())
+}
+
+/// Expects that an apply with `-replace` fails.
+fn replace(workspace: &Workspace, address: &str) -> Result<Run> {
+    let replace = format!("-replace={address}");
+    workspace
+        .run(&["apply", "-no-color", "-auto-approve", &replace])?
+        .failed()
 }
 
 pub(super) fn data(context: &Context) -> Result<()> {
@@ -79,6 +87,7 @@ pub(super) fn data(context: &Context) -> Result<()> {
         &app("db", "data", &format!("{of_path}\n{typo}")),
         "`delete_volumes`",
     )?;
+    replace(&workspace, "homelab_app.db")?.says("`delete_volumes`")?;
     expect_refusal(&workspace, &app("db", "files", &of_path), &of_data)?;
     expect_refusal(&workspace, &app("pg", "data", &of_path), &of_data)?;
     workspace.deploy(&app("db", "data", &of_data))?;
@@ -135,15 +144,7 @@ pub(super) fn lockout(context: &Context) -> Result<()> {
     let consent = "allow_lockout = true";
     workspace.deploy(&member(""))?;
     workspace.expect_empty_plan()?.says_not("two members")?;
-    workspace
-        .run(&[
-            "apply",
-            "-no-color",
-            "-auto-approve",
-            "-replace=homelab_cluster_member.m2",
-        ])?
-        .failed()?
-        .says(consent)?;
+    replace(&workspace, "homelab_cluster_member.m2")?.says(consent)?;
     expect_refusal(&workspace, "", consent)?;
     ensure!(is_member()?, "a refusal has removed the member");
     workspace.deploy(&member(&format!(
@@ -152,6 +153,8 @@ pub(super) fn lockout(context: &Context) -> Result<()> {
     let typo = member(&format!("{consent}\non_destroy = {{ forse = true }}"));
     workspace.main(&typo.replace("name = \"m2\"", "name = \"m9\""))?;
     workspace.apply_fails_with("Error: Unknown setting")?;
+    workspace.main(&typo)?;
+    replace(&workspace, "homelab_cluster_member.m2")?.says("Error: Unknown setting")?;
     ensure!(is_member()?, "a refused replacement has removed the member");
     workspace.destroy()?.succeeded()?;
     ensure!(!is_member()?, "the member has stayed");

@@ -134,7 +134,5 @@ pub(super) async fn of_successor(session: &Session, prior: &Value, private: &[u8
     for (name, _) in noted.as_object().into_iter().flatten() {
         config.set_attr(name, known.attr(name).clone());
     }
-    let mut found = session.strict.check_settings("homelab_app", &config);
-    found.extend(of_apply(session, &config, prior, &Value::Unknown).await);
-    found
+    of_apply(session, &config, prior, &Value::Unknown).await
 }

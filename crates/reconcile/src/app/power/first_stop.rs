@@ -17,6 +17,10 @@ pub async fn set(cluster: &Cluster, unit: &Unit) -> Result<(), Error> {
         .check_first_stop(unit)
         .map_err(Error::refused)?;
     super::wait_for_agents(cluster, unit, &snapshot).await?;
+    // The time of the first stop tells which apps were created stopped, so a repeated command keeps it.
+    if snapshot.fleet.first_stops.contains_key(unit) {
+        return Ok(());
+    }
     project::create(cluster).await?;
     let stop = FirstStop {
         by: hold::person(),

@@ -267,6 +267,9 @@ async fn the_first_backup_waits_for_the_first_start() {
     sleep(seconds(1800)).await;
     assert_eq!(site.control.backups(), []);
     assert_eq!(site.full_report().await.problems, []);
+    first_stop::set(&site.cluster, &db()).await.expect("a stop");
+    sleep(seconds(900)).await;
+    assert_eq!(site.control.backups(), [], "after a repeated stop");
 
     Box::pin(power::run(&site.person(), "db", Action::Start))
         .await

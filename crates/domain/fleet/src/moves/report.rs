@@ -59,6 +59,11 @@ impl MoveRecord {
     fn describe(&self, summary: String, view: &FleetView<'_>) -> Finding {
         let noun = self.noun();
         let mut help = match self.run {
+            _ if view.fleet.agent().is_none() && self.phase == Phase::CleaningUp => format!(
+                "{} has begun the {noun}. If that process has ended, `homelabctl move {} --abort` finishes the clean-up.",
+                self.by,
+                self.unit.argument()
+            ),
             _ if view.fleet.agent().is_none() => {
                 let command = if self.owns_apps() {
                     "tofu apply".to_owned()

@@ -342,3 +342,19 @@ fn a_move_that_loses_its_old_member_keeps_its_copy() {
         assert_eq!(running(&site), Some(("m2".to_owned(), vec![1])));
     });
 }
+
+#[tokio::test(start_paused = true)]
+async fn without_an_agent_status_says_that_an_abort_only_finishes_a_clean_up() {
+    let site = Site::bare(3).await;
+    site.apply(&pinned("db", "m1")).await.expect("an app");
+    assert!(site.control.write("db-g0", [1]));
+    move_until(&site, Phase::CleaningUp).await;
+    let report = format!("{:?}", site.report().await);
+    assert!(
+        report.contains("--abort` finishes the clean-up"),
+        "{report}"
+    );
+    abort(&site).await.expect("a clean-up");
+    assert_eq!(running(&site), Some(("m2".to_owned(), vec![1])));
+    assert_eq!(volumes(&site), ["db-data on m2"]);
+}

@@ -110,6 +110,15 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: joint::run,
     },
     Scenario {
+        name: "a_converted_app_uses_the_network_of_another_project",
+        proves: "A service with `network_mode: container:…` reaches the server of that container on its own loopback.",
+        group: "convert",
+        needs: &[Need::Images],
+        seconds: 40,
+        tier: Tier::Scenarios,
+        run: joint::shared_network,
+    },
+    Scenario {
         name: "a_converted_app_keeps_its_data_and_secret_through_an_upgrade",
         proves: "Without an edit, a VOLUME has a volume, an upgrade on btrfs takes a snapshot, and a plan needs only the \
                  passphrase. A missing image or cluster doesn't stop a conversion.",

@@ -1,4 +1,4 @@
-//! Runs converted projects that share a folder, and so a stack.
+//! Runs converted projects that share a folder or the network of an app, and so a stack.
 
 use std::fs;
 use std::time::Duration;
@@ -10,6 +10,8 @@ use crate::scenarios::exec_in;
 use crate::scenarios::real::site::Site;
 
 const SERVER: &str = "image: caddy:2, init: true, command: httpd -f -h /etc";
+const CLIENT: &str =
+    "image: caddy:2, init: true, command: sleep 3600, network_mode: 'container:gate'";
 
 pub(super) fn run(context: &Context) -> Result<()> {
     let mut site = Site::up(&context.programs, "compose-joint", 1)?;
@@ -74,4 +76,26 @@ pub(super) fn run(context: &Context) -> Result<()> {
     exec("c-app", "ls /inbox/new")?;
     exec("a-app", "grep -qx edited /config/app.conf")?;
     Ok(())
+}
+
+pub(super) fn shared_network(context: &Context) -> Result<()> {
+    let site = Site::up(&context.programs, "compose-loan", 1)?;
+    let (workspace, observer) = (&site.workspace, site.lab.observer());
+    for (project, settings) in [
+        ("vpn", format!("{SERVER}, container_name: gate")),
+        ("downloads", CLIENT.to_owned()),
+    ] {
+        fs::create_dir_all(workspace.folder().join("old").join(project))?;
+        let text = format!("services:\n  app: {{ {settings} }}\n");
+        workspace.write(&format!("old/{project}/compose.yaml"), &text)?;
+    }
+    let homelabctl = context.programs.homelabctl()?;
+    let command = format!("{} convert old --out .", homelabctl.display());
+    workspace.shell(&command)?.succeeded()?;
+    workspace.apply_to_empty_plan()?;
+    exec_in(
+        &observer,
+        &observer.only_workload("downloads-app")?.name,
+        "wget -Y off -qO- 127.0.0.1/hostname | grep -q vpn-app",
+    )
 }

@@ -75,6 +75,7 @@ impl<'a> Inputs<'a> {
             || workload.spec == self.spec_hash
                 && files.is_none_or(|files| files.hashes == self.file_hashes)
                 && self.relocation(workload).is_none()
+                && !self.is_apart_from_volumes(workload)
                 && (self.is_exclusive() || !self.work.must_restart(workload))
     }
 

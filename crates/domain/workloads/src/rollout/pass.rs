@@ -225,7 +225,7 @@ impl<'a> Pass<'a> {
         };
         let in_place = match self.relocation(serving) {
             Some(relocation) => self.migrate_machine(serving, relocation),
-            None if self.work.must_restart(serving) => None,
+            None if self.work.must_restart(serving) || self.is_apart_from_volumes(serving) => None,
             None => self.begin_reload(serving).or_else(|| self.resize(serving)),
         };
         if in_place.is_some() {

@@ -15,6 +15,19 @@ impl<'a> Inputs<'a> {
         let is_there = workload.member.as_ref() == Some(&relocation.to);
         (!is_there && !self.only_repairs() && self.is_open(&relocation.to)).then_some(relocation)
     }
+
+    /// Whether the detached volumes of a workload are on another member now, so that it can't start again.
+    /// A move leaves such a workload if it can't delete it, and a restore then replaces that move.
+    pub(crate) fn is_apart_from_volumes(&self, workload: &Workload) -> bool {
+        let Some(member) = workload.member.as_deref().filter(|_| workload.released) else {
+            return false;
+        };
+        let own = self.observation.volumes.iter().filter(|one| {
+            one.place == workload.place && self.spec.volumes.contains_key(&one.volume)
+        });
+        let mut homes = own.filter_map(|one| one.member.as_deref()).peekable();
+        homes.peek().is_some() && homes.all(|home| home != member)
+    }
 }
 
 /// Returns the folders and devices that tie an app's workloads to their member.

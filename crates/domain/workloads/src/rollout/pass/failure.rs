@@ -158,11 +158,11 @@ impl<'a> Pass<'a> {
         self.is_exclusive().then(|| self.merge(restarts)).flatten()
     }
 
-    /// Whether a workload is stopped, and this process has not already failed to start it.
+    /// Whether a workload is stopped beside its volumes, and this process has not already failed to start it.
     pub(super) fn can_start(&self, workload: &Workload) -> bool {
         let start_failed = self.memory.steps.start_error(&workload.name).is_some()
             || self.memory.steps.exited.contains(&workload.name);
-        workload.status == Status::Stopped && !start_failed
+        workload.status == Status::Stopped && !start_failed && !self.is_apart_from_volumes(workload)
     }
 
     pub(super) fn failure_record(

@@ -12,7 +12,7 @@ use super::app::host_label;
 use super::neighbours::Index;
 use super::network::Existing;
 use crate::hcl::Names;
-pub(super) use networks::Lender;
+pub(super) use networks::NetworkOwner;
 use volumes::Overlap;
 pub(super) use volumes::{MountKind, STACK_VOLUME, VolumeClaim};
 
@@ -28,7 +28,7 @@ pub(super) struct StackRequirements {
     /// The names of its containers that have a network of their own → their resources.
     pub(super) containers: BTreeMap<String, String>,
     /// The containers of other projects whose network it uses.
-    pub(super) borrowed: BTreeSet<String>,
+    pub(super) foreign_containers: BTreeSet<String>,
     pub(super) prevents_isolation: bool,
 }
 
@@ -69,7 +69,7 @@ pub(super) struct Grouping {
     volumes: HashMap<MountId, Result<SharedVolume, String>>,
     stacks: HashMap<String, JointStack>,
     /// By the project and the container whose network it uses.
-    networks: HashMap<(String, String), Lender>,
+    networks: HashMap<(String, String), NetworkOwner>,
 }
 
 impl Grouping {
@@ -90,8 +90,8 @@ impl Grouping {
                 grouping.record(&overlap, overlap.obstacle.as_deref(), projects);
             }
         }
-        let loans = networks::loans(projects);
-        joint.extend(loans.iter().filter_map(|loan| loan.overlap(projects)));
+        let network_uses = networks::network_uses(projects);
+        joint.extend(network_uses.iter().filter_map(|one| one.overlap(projects)));
         let mut taken = Names::default();
         for name in projects
             .iter()
@@ -111,8 +111,8 @@ impl Grouping {
                 grouping.record(overlap, obstacle.as_deref(), projects);
             }
         }
-        for loan in loans {
-            loan.record(projects, &mut grouping);
+        for one in network_uses {
+            one.record(projects, &mut grouping);
         }
         grouping
     }

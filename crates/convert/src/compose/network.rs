@@ -29,7 +29,7 @@ pub(super) struct Topology {
     /// The position of each app with `network_of` → that of the app that has the network.
     pub(super) owners: BTreeMap<usize, usize>,
     /// The positions of the apps that use the network of an app in another project.
-    pub(super) borrowers: BTreeSet<usize>,
+    pub(super) foreign_clients: BTreeSet<usize>,
     pub(super) private: PrivateNetworks,
 }
 
@@ -68,10 +68,10 @@ pub(super) fn convert(
     }
     warn_of_separation(apps, &memberships, context);
     names::write_aliases(apps, &memberships, context);
-    let (owners, borrowers) = sidecar::convert(apps, &memberships, context);
+    let (owners, foreign_clients) = sidecar::convert(apps, &memberships, context);
     Topology {
         owners,
-        borrowers,
+        foreign_clients,
         private,
     }
 }

@@ -96,7 +96,7 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
                 .set("member", member(location, context));
         }
         let has_clients = topology.owners.values().any(|owner| *owner == position)
-            || context.neighbours.grouping.is_lender(&app.address());
+            || context.neighbours.grouping.shares_network(&app.address());
         let hint = stateless_hint(&app).filter(|_| !has_clients);
         let mut block = app.finish(context);
         block.comments.extend(hint.map(str::to_owned));

@@ -144,7 +144,7 @@ impl Routes {
         let mut by_owner = BTreeMap::<usize, Vec<Site>>::new();
         for (position, app) in apps.iter().enumerate() {
             if let Some(sites) = self.found.remove(&app.label) {
-                if topology.borrowers.contains(&position) {
+                if topology.foreign_clients.contains(&position) {
                     let reason = "has a route, but uses the network of another project";
                     let cure = "Move the labels to the service that has the network";
                     context

@@ -7,21 +7,21 @@ use super::{Grouping, Project, SharedVolume};
 
 /// Who has the network that a project asks for.
 #[derive(Debug, PartialEq, Eq)]
-pub(in crate::compose) enum Lender {
+pub(in crate::compose) enum NetworkOwner {
     /// The resource of an app in the project's stack.
     App(String),
     Missing,
 }
 
 /// A project's use of the network of a container that it doesn't have.
-pub(super) struct Loan<'a> {
+pub(super) struct NetworkUse<'a> {
     client: usize,
     container: &'a str,
     /// The position of the only project without errors that has the container.
     owner: Option<usize>,
 }
 
-pub(super) fn loans<'a>(projects: &[Project<'a>]) -> Vec<Loan<'a>> {
+pub(super) fn network_uses<'a>(projects: &[Project<'a>]) -> Vec<NetworkUse<'a>> {
     let mut owners = HashMap::<&String, Option<usize>>::new();
     for (position, project) in projects.iter().enumerate() {
         for container in project.needs.containers.keys() {
@@ -31,18 +31,24 @@ pub(super) fn loans<'a>(projects: &[Project<'a>]) -> Vec<Loan<'a>> {
                 .or_insert((!project.has_errors).then_some(position));
         }
     }
-    let mut loans = Vec::new();
+    let mut network_uses = Vec::new();
     for (client, project) in projects.iter().enumerate() {
-        loans.extend(project.needs.borrowed.iter().map(|container| Loan {
-            client,
-            container,
-            owner: owners.get(container).copied().flatten(),
-        }));
+        network_uses.extend(
+            project
+                .needs
+                .foreign_containers
+                .iter()
+                .map(|container| NetworkUse {
+                    client,
+                    container,
+                    owner: owners.get(container).copied().flatten(),
+                }),
+        );
     }
-    loans
+    network_uses
 }
 
-impl<'a> Loan<'a> {
+impl<'a> NetworkUse<'a> {
     /// Ties the two projects together as a shared volume does, but without mounts.
     pub(super) fn overlap(&self, projects: &[Project<'_>]) -> Option<Overlap<'a>> {
         let owner = self.owner.filter(|_| !projects[self.client].has_errors)?;
@@ -74,23 +80,28 @@ impl<'a> Loan<'a> {
             .filter(|owner| stack(owner).is_some() && stack(owner) == stack(client))
             .and_then(|owner| owner.needs.containers.get(self.container).cloned());
         let key = (client.name.to_owned(), self.container.to_owned());
-        grouping
-            .networks
-            .insert(key, address.map_or(Lender::Missing, Lender::App));
+        grouping.networks.insert(
+            key,
+            address.map_or(NetworkOwner::Missing, NetworkOwner::App),
+        );
     }
 }
 
 impl Grouping {
     /// `None` means that a later pass decides, unless the project has another error.
-    pub(in crate::compose) fn lender(&self, project: &str, container: &str) -> Option<&Lender> {
+    pub(in crate::compose) fn network_owner(
+        &self,
+        project: &str,
+        container: &str,
+    ) -> Option<&NetworkOwner> {
         let key = (project.to_owned(), container.to_owned());
         self.networks.get(&key)
     }
 
     /// Whether an app of another project uses the network of this resource.
-    pub(in crate::compose) fn is_lender(&self, address: &str) -> bool {
+    pub(in crate::compose) fn shares_network(&self, address: &str) -> bool {
         self.networks
             .values()
-            .any(|one| matches!(one, Lender::App(app) if app == address))
+            .any(|one| matches!(one, NetworkOwner::App(app) if app == address))
     }
 }

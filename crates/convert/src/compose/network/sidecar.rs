@@ -6,7 +6,7 @@ use super::membership::{Membership, Mode};
 use super::names::Rank;
 use crate::compose::app::App;
 use crate::compose::context::Context;
-use crate::compose::grouping::Lender;
+use crate::compose::grouping::NetworkOwner;
 use crate::hcl::Expr;
 
 const PAST_VPN: &str =
@@ -36,7 +36,7 @@ pub(super) fn convert(
             containers.insert(container.clone(), app.address());
         }
     }
-    let (mut owners, mut borrowers) = (BTreeMap::new(), BTreeSet::new());
+    let (mut owners, mut foreign_clients) = (BTreeMap::new(), BTreeSet::new());
     for (client, membership) in memberships.iter().enumerate() {
         let (Mode::Service(_, location) | Mode::Container(_, location)) = &membership.mode else {
             continue;
@@ -50,8 +50,8 @@ pub(super) fn convert(
                     Ok(Some(apps[owner].address()))
                 }
                 Owner::Elsewhere(name) => {
-                    borrowers.insert(client);
-                    borrow(&apps[client], name, context)
+                    foreign_clients.insert(client);
+                    foreign_owner(&apps[client], name, context)
                 }
             })
             .map_err(|(reason, cure)| apps[client].refuse(location, &reason, &cure));
@@ -60,24 +60,24 @@ pub(super) fn convert(
             apps[client].body.set("network_of", name).origin(location);
         }
     }
-    (owners, borrowers)
+    (owners, foreign_clients)
 }
 
 /// Returns the resource of the other project's app, once the run has put both projects into one stack.
-fn borrow(
+fn foreign_owner(
     client: &App<'_>,
     name: &str,
     context: &mut Context<'_>,
 ) -> Result<Option<String>, Refusal> {
     let container = name.to_lowercase();
-    let lender = context
+    let owner = context
         .neighbours
         .grouping
-        .lender(&context.project, &container);
-    context.exports.needs.borrowed.insert(container);
-    let address = match lender {
-        Some(Lender::App(address)) => Some(address.clone()),
-        Some(Lender::Missing) => {
+        .network_owner(&context.project, &container);
+    context.exports.needs.foreign_containers.insert(container);
+    let address = match owner {
+        Some(NetworkOwner::App(address)) => Some(address.clone()),
+        Some(NetworkOwner::Missing) => {
             return Err((
                 format!(
                     "uses the network of {name}, but can't share a stack with exactly one new app of that name. {PAST_VPN}"

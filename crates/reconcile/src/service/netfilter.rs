@@ -102,10 +102,11 @@ async fn is_left_behind(
     let began = Instant::now();
     while began.elapsed() < PROBE_TIMEOUT {
         let get = forward::get(&cluster.project, bridge, &PROBE_ADDRESS.to_string());
-        if !is_accepted(cluster, on(get, member)).await? {
-            return Ok(false);
+        match cluster.client.send(on(get, member)).await {
+            Ok(_) => sleep(POLL_INTERVAL).await,
+            Err(error) if error.is_not_found() => return Ok(false),
+            Err(error) => return Err(error.into()),
         }
-        sleep(POLL_INTERVAL).await;
     }
     Ok(true)
 }

@@ -25,7 +25,11 @@ impl<'a> Inputs<'a> {
         let own = self.observation.volumes.iter().filter(|one| {
             one.place == workload.place && self.spec.volumes.contains_key(&one.volume)
         });
-        let mut homes = own.filter_map(|one| one.member.as_deref()).peekable();
+        let of_stack = (self.spec.placement.as_ref())
+            .filter(|_| !self.spec.stack_volumes.is_empty())
+            .and_then(|placement| placement.member.as_deref());
+        let own = own.filter_map(|one| one.member.as_deref());
+        let mut homes = own.chain(of_stack).peekable();
         homes.peek().is_some() && homes.all(|home| home != member)
     }
 }

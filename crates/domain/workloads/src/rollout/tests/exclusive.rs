@@ -315,3 +315,23 @@ fn a_workload_that_runs_without_its_volumes_is_restarted() {
     let decision = decide(&there.inputs(&spec("v1 x1 alone data")));
     assert_eq!(summarize(&decision), "replica 0: stop generation 0; again");
 }
+
+#[test]
+fn a_workload_that_its_stack_has_left_behind_is_replaced_instead_of_started() {
+    let mut there = fixture_with("alone", "0 g0 v1 unfinished healthy @m1, failed 0 g1");
+    there.observation.workloads[0].released = true;
+    let mut declared = spec("v2 x1 alone");
+    let mount = domain_spec::app::StackMount {
+        volume: "media".to_owned(),
+        path: "/media".to_owned(),
+        read_only: false,
+        subpath: None,
+    };
+    declared.stack_volumes.insert("media".to_owned(), mount);
+    for (member, starts) in [("m1", true), ("m2", false)] {
+        declared.placement = Some(domain_spec::app::Placement::on_member(member));
+        let steps = decide(&there.inputs(&declared)).steps;
+        let has_start = steps.iter().any(|step| matches!(step, Step::Start { .. }));
+        assert_eq!(has_start, starts, "the stack is on {member}: {steps:?}");
+    }
+}

@@ -19,7 +19,7 @@ pub mod restore;
 pub mod restore_test;
 pub(crate) mod retire;
 mod scratch;
-mod snapshot;
+pub(crate) mod snapshot;
 pub(crate) mod standby;
 pub(crate) mod upgrade;
 

@@ -81,7 +81,7 @@ impl Site {
     }
 
     /// Returns the volume with this name that a workload on `member` can use.
-    pub(crate) fn volume(&self, pool: &str, name: &str, member: &str) -> Option<&StoredVolume> {
+    pub fn volume(&self, pool: &str, name: &str, member: &str) -> Option<&StoredVolume> {
         let mut volumes = self.volumes.iter();
         volumes.find(|one| one.pool == pool && one.name == name && one.is_on(member))
     }

@@ -46,12 +46,14 @@ pub fn decide(
         if role == Role::Standby && matches!(occasion, Occasion::Move(..)) {
             return Disposal::Keep;
         }
-        let rescue = Role::Rescue.as_str();
-        return Disposal::Rescue(Box::new(Rename {
-            volume: volume.clone(),
-            keys: [(ROLE.to_owned(), rescue.to_owned())].into(),
-            name: volume.name.replacen(role.as_str(), rescue, 1),
-        }));
+        let rename = rescue(volume, role);
+        return match occasion {
+            // A late refresh has created the copy again after its rename.
+            Occasion::Round(site) if role == Role::Standby && is_name_taken(&rename, site) => {
+                Disposal::Delete
+            }
+            _ => Disposal::Rescue(Box::new(rename)),
+        };
     }
     let may_delete = match (occasion, Role::Standby.set_of(volume)) {
         (Occasion::Round(_), Some(set)) => record.is_some_and(|record| is_displaced(record, set)),
@@ -67,6 +69,35 @@ pub fn decide(
     } else {
         Disposal::Keep
     }
+}
+
+/// Returns the renames that hide the standby's copies from a late refresh, before `moving` replaces their source.
+pub fn copies_at_risk(record: &DataRecord, moving: &MoveRecord, site: &Site) -> Vec<Rename> {
+    let Some(set) = record
+        .set_at_risk(moving)
+        .filter(|set| record.needs_set(PointKind::Rescue, set))
+    else {
+        return Vec::new();
+    };
+    site.volumes
+        .iter()
+        .filter(|one| Role::Standby.set_of(one) == Some(set) && site.is_reachable(&one.member))
+        .map(|one| rescue(one, Role::Standby))
+        .collect()
+}
+
+/// Returns the rename that turns a volume with `role` into a rescue volume.
+fn rescue(volume: &StoredVolume, role: Role) -> Rename {
+    let rescue = Role::Rescue.as_str();
+    Rename {
+        volume: volume.clone(),
+        keys: [(ROLE.to_owned(), rescue.to_owned())].into(),
+        name: volume.name.replacen(role.as_str(), rescue, 1),
+    }
+}
+
+fn is_name_taken(Rename { volume, name, .. }: &Rename, site: &Site) -> bool {
+    site.volume(&volume.pool, name, &volume.member).is_some()
 }
 
 /// Whether `volume` is a rescue volume of `unit`, or a copy that only lacks the name of one.

@@ -4,6 +4,7 @@ use domain_fleet::observation::Workload;
 use domain_fleet::site::Site;
 use domain_fleet::unit::Unit;
 use domain_fleet::volume_copy::Role;
+use domain_protection::disposal::copies_at_risk;
 use domain_workloads::rollout::events::record_stops;
 use domain_workloads::rollout::grace::grace_period;
 use domain_workloads::rollout::step::Step;
@@ -14,6 +15,8 @@ use crate::app::rollout::{Rollout, execute};
 use crate::context::clock;
 use crate::context::retry::{RetryBudget, retry_transient};
 use crate::error::{Error, RolloutError};
+use crate::protection::record;
+use crate::protection::snapshot::log_leftover;
 use crate::protection::standby::loan;
 use crate::{image, store, volume_copy};
 
@@ -134,13 +137,19 @@ impl Mover<'_> {
 
     /// Notes a restore in the record of the unit's data. Does nothing for a move.
     pub(super) async fn record_switch(&self, site: &Site) -> Result<(), Error> {
-        if self.record.restore.is_some() {
-            self.fence().check_now().await?;
-            crate::protection::record::update(&self.context, &self.record.unit, |data| {
-                data.record_switch(&self.record, site, clock::unique())
-            })
-            .await?;
+        if self.record.restore.is_none() {
+            return Ok(());
         }
+        let (fence, unit) = (self.fence(), &self.record.unit);
+        fence.check_now().await?;
+        let renames = record::update(&self.context, unit, |data| {
+            data.record_switch(&self.record, site, clock::unique());
+            copies_at_risk(data, &self.record, site)
+        })
+        .await?;
+        // A fault of the standby's member must not keep the app down. The next round renames what is left.
+        let rename = |one| volume_copy::rename(&fence, one);
+        log_leftover(unit, all(renames.iter().map(rename).collect()).await);
         Ok(())
     }
 

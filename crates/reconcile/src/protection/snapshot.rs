@@ -193,7 +193,7 @@ pub(super) async fn prune(
 }
 
 /// Logs the failure of a clean-up, which the next run repeats.
-pub(super) fn log_leftover(unit: &Unit, result: Result<(), Error>) {
+pub(crate) fn log_leftover(unit: &Unit, result: Result<(), Error>) {
     if let Err(error) = result {
         tracing::warn!(
             "could not clean up the data of {unit}: {}",

@@ -70,7 +70,7 @@ impl DataRecord {
         }
     }
 
-    pub(super) fn rescue_set(&mut self, set: &str) {
+    pub(crate) fn rescue_set(&mut self, set: &str) {
         for point in &mut self.points {
             if point.kind == PointKind::Copy && point.set.as_deref() == Some(set) {
                 point.kind = PointKind::Rescue;

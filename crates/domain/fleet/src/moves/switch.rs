@@ -31,6 +31,9 @@ impl DataRecord {
             .cloned()
             .collect();
         self.rescue_last_holders(site, &moving.copy.volumes);
+        if let Some(set) = self.set_at_risk(moving).map(str::to_owned) {
+            self.rescue_set(&set);
+        }
         // The snapshots of the live volumes stay with them.
         self.points
             .iter_mut()
@@ -86,6 +89,13 @@ impl DataRecord {
         }
         self.points
             .extend(Some(rescue).filter(|point| !point.volumes.is_empty()));
+    }
+
+    /// Returns the standby's set if a late refresh could overwrite it with the volumes that `moving` restores.
+    pub fn set_at_risk(&self, moving: &MoveRecord) -> Option<&str> {
+        let state = self.standby.as_ref()?;
+        (moving.restore.is_some() && state.is_refreshing && state.copy.from == moving.copy.to)
+            .then_some(&state.copy.id)
     }
 
     /// Returns `now` by the clock of the acting agent, which dates the copies and backups. A person's clock may be wrong.

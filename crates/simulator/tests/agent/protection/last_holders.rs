@@ -5,7 +5,7 @@ use domain_protection::moves::RestoreOptions;
 use domain_spec::app::AppSpec;
 use reconcile::protection::restore::plan;
 use serde_json::{Value, json};
-use simulator::server::Driver;
+use simulator::server::{Driver, Fate};
 use tokio::time::sleep;
 
 use super::backups::{back_up, declare, up};
@@ -76,6 +76,41 @@ fn the_restore_of_older_data_names_the_newer_copy_and_keeps_it() {
             assert_eq!(rescued_records(&site).await, [1, 2]);
         });
     }
+}
+
+#[test]
+fn a_refresh_that_arrives_after_a_restore_spares_the_earlier_copies() {
+    play(async {
+        let (site, backup) = with_newer_copy().await;
+        let (sender, mut held) = tokio::sync::mpsc::unbounded_channel();
+        let mut is_first = true;
+        site.disturb(move |who, line| {
+            let is_refresh = who != "apply"
+                && line.starts_with("POST /1.0/storage-pools/local/volumes/custom?")
+                && line.ends_with("target=m2");
+            if is_refresh && std::mem::take(&mut is_first) {
+                sender.send(()).expect("a receiver");
+                Fate::Held(seconds(15))
+            } else {
+                Fate::Answered
+            }
+        });
+        held.recv().await;
+        let copy = site.points(&db(), PointKind::Copy).await.remove(0);
+        // The next round would rename the copies, too.
+        site.hold("db", None).await;
+        restore(&site, &backup).await.expect("a restore");
+        sleep(seconds(20)).await;
+        site.unhold().await;
+        sleep(seconds(400)).await;
+        assert_eq!(site.volumes_like("homelab.standby.").len(), 1);
+        let rescues = site.points(&db(), PointKind::Rescue).await;
+        let kept = rescues.iter().find(|point| point.id == copy.id);
+        restore(&site, kept.expect("the earlier copy"))
+            .await
+            .expect("a restore");
+        assert_eq!(site.records(), [1, 2]);
+    });
 }
 
 #[test]

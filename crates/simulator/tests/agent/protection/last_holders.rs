@@ -82,14 +82,14 @@ fn the_restore_of_older_data_names_the_newer_copy_and_keeps_it() {
 fn a_refresh_that_arrives_after_a_restore_spares_the_earlier_copies() {
     play(async {
         let (site, backup) = with_newer_copy().await;
-        let (sender, mut held) = tokio::sync::mpsc::unbounded_channel();
+        let (sender, mut held) = tokio::sync::mpsc::channel(1);
         let mut is_first = true;
         site.disturb(move |who, line| {
             let is_refresh = who != "apply"
                 && line.starts_with("POST /1.0/storage-pools/local/volumes/custom?")
                 && line.ends_with("target=m2");
             if is_refresh && std::mem::take(&mut is_first) {
-                sender.send(()).expect("a receiver");
+                sender.try_send(()).expect("a receiver");
                 Fate::Held(seconds(15))
             } else {
                 Fate::Answered

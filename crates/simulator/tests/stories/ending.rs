@@ -24,7 +24,8 @@ const RECOVERY_TIMEOUT: Duration = seconds(25 * 60);
 /// How long the user leaves a problem to the agent.
 const PATIENCE: Duration = seconds(20);
 /// The longest time between two looks at `status`. The user must have time left after the agent's longest wait.
-const MAX_PAUSE: Duration = seconds(60);
+/// It differs from the standby's interval, or each look could hit the second in which a copy freezes the app.
+const MAX_PAUSE: Duration = seconds(53);
 const FAILOVER_TIMEOUT: Duration = seconds(10 * 60);
 
 pub(crate) async fn run(world: &Rc<World>) -> Result<(), Failure> {

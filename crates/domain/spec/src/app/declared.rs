@@ -41,6 +41,7 @@ mod stack;
 mod tests;
 mod track;
 mod type_specific;
+mod vm_devices;
 mod volume;
 pub mod workload;
 mod write_once;
@@ -252,6 +253,7 @@ impl Declared {
         exclusive::check(self, r#type, replicas, &mut issues);
         let placement = kind::read_placement(self, &mut issues);
         let live_migration = kind::read_live_migration(self, &mut issues);
+        vm_devices::check(self, &mut issues);
         let secrets = secrets::read(self, &mut issues);
         secrets::check_lines(self, r#type, &mut issues);
         secrets::check_metrics(self, r#type, &mut issues);

@@ -10,6 +10,7 @@ mod container;
 mod images;
 mod networking;
 mod shares;
+mod vm_devices;
 
 fn known(text: &str) -> Given<String> {
     Given::Known(text.to_owned())

@@ -16,7 +16,7 @@ use domain_spec::service::stable_hash;
 use reconcile::agent::{Nic, set_keys};
 use reconcile::cluster::Cluster;
 use reconcile::context::clock;
-use reconcile::health::continuous::{CachedAddress, Checker};
+use reconcile::health::continuous::{CheckState, Checker};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep};
@@ -150,14 +150,14 @@ async fn repeat(
     let offset = SPREAD.min(target.interval) * (stable_hash(workload) % 1000) / 1000;
     let mut ticks = interval_at(Instant::now() + offset, target.interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut address = CachedAddress::default();
+    let mut state = CheckState::default();
     loop {
         ticks.tick().await;
         if cut_off.borrow().contains(workload) {
             continue;
         }
         let at = clock::now();
-        if tally.record(Box::pin(checker.run(&target, &mut address)).await, at) {
+        if tally.record(Box::pin(checker.run(&target, &mut state)).await, at) {
             let what = match subject {
                 Subject::Check => "the check",
                 Subject::Endpoint => "the endpoint",

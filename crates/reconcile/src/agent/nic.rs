@@ -103,7 +103,7 @@ impl Nic {
 
     /// Whether a firewall answers in place of the machines near `address`. To a client, its rejection looks like a closed
     /// port. So this connects to the network's own address, which no machine has.
-    async fn is_rejected(&self, address: IpAddr) -> bool {
+    pub(crate) async fn is_rejected(&self, address: IpAddr) -> bool {
         let IpAddr::V4(address) = address else {
             return false;
         };

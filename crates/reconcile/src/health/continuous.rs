@@ -38,12 +38,14 @@ pub struct Checker {
     state_reads: Semaphore,
 }
 
-/// The address of a workload, which one check keeps between its runs.
+/// What one check of one run of a workload remembers.
 #[derive(Debug, Default)]
-pub struct CachedAddress {
+pub struct CheckState {
     /// The address, or why the workload has none.
     address: Option<Result<SocketAddr, String>>,
     failures: u32,
+    /// Whether the check has passed in this run of the workload, so that the way to it was open.
+    has_passed: bool,
 }
 
 impl Checker {
@@ -57,7 +59,7 @@ impl Checker {
         }
     }
 
-    pub async fn run(&self, target: &Target, cached: &mut CachedAddress) -> Outcome {
+    pub async fn run(&self, target: &Target, cached: &mut CheckState) -> Outcome {
         let declared = match &target.method {
             Method::NotRunning => {
                 return Outcome::Failed("Incus lists it as frozen or hung".to_owned());
@@ -95,6 +97,7 @@ impl Checker {
             }
             Check::Http { port, .. } | Check::Tcp { port } => {
                 let outcome = self.over_network(declared, &probed, *port, cached).await;
+                cached.has_passed |= outcome == Outcome::Passed;
                 cached.failures = if outcome == Outcome::Passed {
                     0
                 } else {
@@ -114,7 +117,7 @@ impl Checker {
         declared: &WorkloadCheck,
         probed: &ProbeTarget,
         port: u16,
-        cached: &mut CachedAddress,
+        cached: &mut CheckState,
     ) -> Outcome {
         if let Some(why) = self.nic.error().filter(|_| !declared.is_from_inside) {
             return Outcome::Unknown(why);
@@ -158,12 +161,18 @@ impl Checker {
                 result.map(|()| Outcome::Passed),
             )
         };
-        match result {
-            Ok(outcome) => outcome,
-            Err(error) if self.nic.is_conclusive(address.ip(), &error).await => {
-                Outcome::Failed(describe_error(&request, &error))
-            }
-            Err(error) => Outcome::Unknown(describe_error(&request, &error)),
+        let error = match result {
+            Ok(outcome) => return outcome,
+            Err(error) => error,
+        };
+        let has_failed = self.nic.is_conclusive(address.ip(), &error).await
+            || declared.has_own_kernel
+                && cached.has_passed
+                && !self.nic.is_rejected(address.ip()).await;
+        if has_failed {
+            Outcome::Failed(describe_error(&request, &error))
+        } else {
+            Outcome::Unknown(describe_error(&request, &error))
         }
     }
 

@@ -10,7 +10,7 @@ use domain_fleet::store::{AppRecord, Fleet};
 use domain_fleet::view::FleetView;
 use domain_spec::app::oci::ExecOptions;
 use domain_spec::app::secret::Secrets;
-use domain_spec::app::{AppSpec, AppType, Check};
+use domain_spec::app::{AppSpec, AppType, Check, Kind};
 use domain_spec::service::Transport;
 
 /// One repeated check of one workload.
@@ -46,6 +46,8 @@ pub struct WorkloadCheck {
     pub is_from_inside: bool,
     /// Whether the workload must have an address from the LAN's DHCP server.
     pub needs_lan_lease: bool,
+    /// Whether the workload is a virtual machine. If its kernel dies, nothing refuses a connection or a command.
+    pub has_own_kernel: bool,
     pub exec: ExecOptions,
     /// The values to redact in the check's output.
     pub secrets: Secrets,
@@ -166,6 +168,7 @@ fn check(
             check: spec.effective_check(),
             is_from_inside: has_clients || nics.is_checked_from_inside(),
             needs_lan_lease,
+            has_own_kernel: spec.workload.kind == Kind::Vm,
             nics,
             exec: spec.exec_options(seen.containers.get(name)),
             secrets: record.secrets_of(spec).cloned().unwrap_or_default(),

@@ -11,6 +11,7 @@ mod enter;
 mod exchange;
 mod files;
 pub mod guard;
+mod guests;
 mod image;
 pub mod incusos;
 mod lan;

@@ -69,6 +69,7 @@ pub(crate) mod status_page;
 pub(crate) mod sync;
 mod toy;
 pub(crate) mod tunnel;
+mod virtual_machines;
 
 use std::cmp::Reverse;
 use std::fmt::Write as _;
@@ -156,6 +157,7 @@ pub fn all() -> Vec<Scenario> {
         ctl::SCENARIOS,
         preseed::SCENARIOS,
         tunnel::SCENARIOS,
+        virtual_machines::SCENARIOS,
         devices::SCENARIOS,
         simulator::SCENARIOS,
         simulated::SCENARIOS,

@@ -15,7 +15,7 @@ impl Member {
         let config = json!({ "core.https_address": address });
         let opening = || format!("opening {} to its operator", self.name());
         match self.incus() {
-            Incus::V7 | Incus::Os => self.preseed(&json!({
+            Incus::V7 | Incus::Os | Incus::Vms => self.preseed(&json!({
                 "config": config,
                 "certificates": [{ "name": "operator", "type": "client", "certificate": operator.certificate }],
             })),

@@ -31,6 +31,8 @@ pub enum Incus {
     V7,
     /// 7.0 on a member that imitates IncusOS.
     Os,
+    /// 7.0 with QEMU, which runs virtual machines in software emulation.
+    Vms,
 }
 
 impl Incus {
@@ -55,6 +57,7 @@ impl Incus {
             Incus::V7 if is_monthly() => MONTHLY,
             Incus::V7 => "7.0",
             Incus::Os => "incusos",
+            Incus::Vms => "7.0",
         }
     }
 
@@ -62,6 +65,7 @@ impl Incus {
     pub(super) fn rootfs(self) -> Option<PathBuf> {
         match self {
             Incus::V6 => None,
+            Incus::Vms => Some(repository().join("target/incus-vms")),
             _ if is_monthly() => Some(repository().join("target/incus-monthly")),
             Incus::V7 | Incus::Os => Some(repository().join("target/incus-7.0")),
         }
@@ -83,6 +87,7 @@ impl Incus {
         }
         let from = match self {
             Incus::V6 => "acceptance/prerequisites installs incus-base",
+            Incus::Vms => "acceptance/vms/build makes it",
             _ if is_monthly() => "acceptance/rootfs-monthly makes it",
             Incus::V7 | Incus::Os => "acceptance/rootfs-7.0 makes it",
         };

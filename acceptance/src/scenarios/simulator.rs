@@ -51,7 +51,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
 fn cluster(context: &Context) -> Result<Arc<Lab>> {
     match Incus::chosen()? {
         Incus::V6 => context.cluster(),
-        Incus::V7 | Incus::Os => Lab::up_with("alike", 3, Incus::V6).map(Arc::new),
+        Incus::V7 | Incus::Os | Incus::Vms => Lab::up_with("alike", 3, Incus::V6).map(Arc::new),
     }
 }
 

@@ -294,7 +294,7 @@ pub(crate) fn expect_daemon_volumes(observer: &Observer, member: &Member) -> Res
     let server = observer.get(&format!("/1.0?target={}", member.name()))?;
     let volumes: &[&str] = match member.incus() {
         Incus::V6 => &["backups", "images"],
-        Incus::V7 | Incus::Os => &["backups", "images", "logs"],
+        Incus::V7 | Incus::Os | Incus::Vms => &["backups", "images", "logs"],
     };
     for volume in volumes {
         let path = format!("/1.0/storage-pools/local/volumes/custom/{volume}");

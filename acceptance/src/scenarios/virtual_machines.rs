@@ -1,0 +1,84 @@
+//! Tests real virtual machines as workloads, in software emulation.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, ensure};
+
+use super::agent::site::{Site, quick_agent};
+use crate::lab::{Lab, NETWORK};
+use crate::process::{run, tool, wait_until};
+use crate::scenario::{Context, Need, Scenario, Tier};
+
+pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
+    name: "an_appliance_restarts_after_a_kernel_panic",
+    proves: "A virtual machine without incus-agent passes its HTTP check. After a kernel panic, the agent restarts it \
+             with its root disk.",
+    group: "vms",
+    needs: &[Need::Incus7, Need::X86],
+    seconds: 150,
+    tier: Tier::Scenarios,
+    run: restarts_after_panic,
+}];
+
+const ADDRESS: &str = "10.77.0.50";
+const WORKLOAD: &str = "box-g0";
+
+/// Incus itself forgets the address of a silent guest after about six minutes.
+const RESTART_TIMEOUT: Duration = Duration::from_secs(180);
+
+fn appliance() -> String {
+    format!(
+        r#"resource "homelab_app" "box" {{
+  name     = "box"
+  type     = "generic-exclusive"
+  replicas = 1
+  image    = {{ alias = "box1" }}
+  workload = {{
+    kind    = "vm"
+    config  = {{ "limits.memory" = "384MiB" }}
+    devices = {{ eth0 = {{ type = "nic", network = "{NETWORK}", "ipv4.address" = "{ADDRESS}" }} }}
+  }}
+  health = {{
+    check            = {{ http = {{ port = 80, path = "/version" }} }}
+    interval         = "2s"
+    min_healthy_time = "10s"
+    healthy_deadline = "5m"
+    on_failure       = "restart"
+  }}
+}}
+"#
+    )
+}
+
+/// Asks the guest's web server from its member.
+fn get(lab: &Lab, path: &str) -> Result<String> {
+    let (member, url) = (lab.first().namespace(), format!("http://{ADDRESS}{path}"));
+    let mut command = tool("ip", &["netns", "exec", member, "busybox", "timeout", "5"]);
+    run(command.args(["busybox", "wget", "-Y", "off", "-qO-", &url]))
+}
+
+fn restarts_after_panic(context: &Context) -> Result<()> {
+    let lab = Lab::up_with_guests("panic", 1, &["box1"])?;
+    let site = Site::new(context, lab, &(quick_agent() + &appliance()))?;
+    let started_at =
+        || Ok::<_, anyhow::Error>(site.observer.instance(WORKLOAD)?["last_used_at"].take());
+    get(&site.lab, "/cgi-bin/note?/note=kept")?;
+    let first_start = started_at()?;
+
+    let panicked = Instant::now();
+    let answer = get(&site.lab, "/cgi-bin/note?/proc/sysrq-trigger=c");
+    ensure!(answer.is_err(), "the guest has survived: {answer:?}");
+    wait_until("the agent restarts the machine", RESTART_TIMEOUT, || {
+        Ok(started_at()? != first_start)
+    })
+    .with_context(|| site.logs())?;
+    eprintln!(
+        "the restart came {:.0?} after the panic",
+        panicked.elapsed()
+    );
+
+    site.until("the machine answers with its note", || {
+        Ok(get(&site.lab, "/cgi-bin/note?/note").is_ok_and(|note| note.trim() == "kept"))
+    })?;
+    site.wait_until_settled()
+}

@@ -98,10 +98,16 @@ fn a_refresh_that_arrives_after_a_restore_spares_the_earlier_copies() {
         held.recv().await;
         let copy = site.points(&db(), PointKind::Copy).await.remove(0);
         // The next round would rename the copies, too.
-        site.hold("db", None).await;
+        site.disturb(|who, line| {
+            if who != "apply" && line.starts_with("PATCH /1.0/storage-pools/") {
+                Fate::RequestLost
+            } else {
+                Fate::Answered
+            }
+        });
         restore(&site, &backup).await.expect("a restore");
         sleep(seconds(20)).await;
-        site.unhold().await;
+        site.disturb(|_, _| Fate::Answered);
         sleep(seconds(400)).await;
         assert_eq!(site.volumes_like("homelab.standby.").len(), 1);
         let rescues = site.points(&db(), PointKind::Rescue).await;

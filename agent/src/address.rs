@@ -4,6 +4,7 @@
 mod command;
 mod frame;
 mod lan;
+mod migration;
 mod nic;
 mod relay;
 
@@ -19,6 +20,7 @@ use domain_fleet::observation::{Status, Workload};
 use domain_fleet::view::FleetView;
 use domain_spec::app::agent::LAN_NIC;
 use domain_workloads::address::candidacies;
+use domain_workloads::address::migration::{Arrival, arrival};
 use reconcile::agent::set_keys;
 use reconcile::cluster::Cluster;
 use reconcile::service::has_open_connections;
@@ -55,6 +57,8 @@ struct Observed {
     is_alone: bool,
     /// The addresses for which this agent answers ARP, according to its instance config.
     announced: BTreeSet<Ipv4Addr>,
+    /// The virtual machines that would bring an address to this member.
+    arrivals: Vec<Arrival>,
 }
 
 /// The address handling of one agent. Dropping it stops the ARP replies.
@@ -73,6 +77,7 @@ impl Addresses {
         let (lan, (observed, updates)) = (Arc::<Lan>::default(), watch::channel(None));
         let mut tasks = JoinSet::new();
         tasks.spawn(drain_loop(Arc::clone(&lan), updates.clone()));
+        tasks.spawn(migration::follow_all(Arc::clone(&lan), updates.clone()));
         tasks.spawn(follow_leases(Arc::clone(&lan), cut_off));
         tasks.spawn(sync_loop(Arc::clone(&lan), updates, report));
         // Ignore a failure to bind the command socket. The `hand-over` program reports an error when it can't connect.
@@ -115,6 +120,10 @@ impl Addresses {
         self.lan.with(|state| {
             state.member.clone_from(&own.member);
             state.election.set_candidacies(duties);
+            state.election.end_drains(|name| {
+                let mut listed = apps.iter().filter_map(|(app, _)| app.workload(name));
+                listed.any(|one| one.member != own.member)
+            });
             state
                 .detector
                 .watch(apps.iter().filter_map(|(_, service)| service.address));
@@ -127,7 +136,12 @@ impl Addresses {
             .announced
             .iter()
             .filter(|(agent, _)| *agent == own.name);
+        let arrivals = view.fleet.with_addresses().filter_map(|(app, _)| {
+            let spec = view.fleet.apps.get(app)?.spec()?;
+            arrival(spec, view.apps.get(app)?, agents, &own.member)
+        });
         self.observed.send_replace(Some(Observed {
+            arrivals: arrivals.collect(),
             cluster: cluster.clone(),
             own: own.clone(),
             host: apps

@@ -47,7 +47,7 @@ pub(crate) enum AgentEvent {
     },
     /// An app has a new revision.
     Published(String),
-    /// Another declaration or a hold has changed, or an instance was renamed or restored.
+    /// Another declaration or a hold has changed, or an instance was renamed, restored or migrated.
     Changed,
     /// The record of a unit's copies and backups has changed.
     Data,
@@ -91,6 +91,7 @@ async fn read(config: Config, lan: Arc<Lan>, sender: Sender<AgentEvent>) -> Opti
         // Don't log a failed connection here. The agent's passes use the same socket and log the failure.
         if let Ok(mut stream) = config.client().events(filter.clone()).await {
             sender.send(AgentEvent::Gap).await.ok()?;
+            lan.migrations.notify_one();
             while let Some(event) = stream.next().await {
                 let Ok(event) = event else { continue };
                 prepare_handover(&lan, &event, &config.settings);
@@ -103,7 +104,7 @@ async fn read(config: Config, lan: Arc<Lan>, sender: Sender<AgentEvent>) -> Opti
     }
 }
 
-/// Starts the handover of addresses when Incus begins a stop or an evacuation. The workload stops within milliseconds,
+/// Starts the handover of addresses when Incus begins a stop, an evacuation or a migration. A workload stops within milliseconds,
 /// so there is no time to wait for a pass.
 fn prepare_handover(lan: &Lan, event: &Event, settings: &Settings) {
     if let EventPayload::Operation(operation) = &event.payload
@@ -113,6 +114,9 @@ fn prepare_handover(lan: &Lan, event: &Event, settings: &Settings) {
             lan.evacuating(&event.location);
         } else if operation.interrupts_instances() && event.project == settings.project {
             operation.instances().for_each(|name| lan.stopping(name));
+        } else if operation.instance_verb() == Some("create") && operation.progress_text().is_none()
+        {
+            lan.migrations.notify_one();
         }
     }
 }
@@ -137,7 +141,7 @@ fn classify(event: &Event, settings: &Settings) -> Option<AgentEvent> {
                 instance: name,
                 member,
             },
-            "renamed" | "restored" => AgentEvent::Changed,
+            "renamed" | "restored" | "migrated" => AgentEvent::Changed,
             _ => return None,
         },
         ("profile", action) if event.project == settings.fleet_project => {

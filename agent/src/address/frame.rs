@@ -16,6 +16,7 @@ const MESSAGE: &[u8] = b"\x88\xb5homelab";
 const OFFER: u8 = 1;
 const ACCEPT: u8 = 2;
 const GIVE: u8 = 3;
+const TAKE: u8 = 4;
 
 /// The MAC address and IP address of a sender or target.
 pub(super) type Party = (Mac, Ipv4Addr);
@@ -49,6 +50,7 @@ pub(super) fn read(frame: &[u8], own: AgentMacs) -> Option<Frame> {
             return Some(Frame::Arp { sender, requested });
         }
         (MESSAGE, OFFER) => Message::Offer,
+        (MESSAGE, TAKE) => Message::Take,
         (MESSAGE, ACCEPT) if *to == own.nic => Message::Accept(*to),
         (MESSAGE, GIVE) if *to == own.nic => Message::Give(*to),
         _ => return None,
@@ -84,6 +86,7 @@ pub(super) fn encode(own: AgentMacs, message: Message, address: Ipv4Addr) -> Vec
             reply(own, (mac, address), (BROADCAST, address)),
         ],
         Message::Offer => to_agent(BROADCAST, OFFER),
+        Message::Take => to_agent(BROADCAST, TAKE),
         Message::Accept(nic) => to_agent(nic, ACCEPT),
         Message::Give(nic) => to_agent(nic, GIVE),
     }
@@ -129,13 +132,17 @@ mod tests {
             Message::Offer,
             Message::Accept(to.nic),
             Message::Give(to.nic),
+            Message::Take,
         ] {
             let frame = encode(from, message, address).concat();
             assert_eq!(
                 read(&frame, to),
                 Some(Frame::Message(from, message, address))
             );
-            assert_eq!(read(&frame, other).is_some(), message == Message::Offer);
+            assert_eq!(
+                read(&frame, other).is_some(),
+                matches!(message, Message::Offer | Message::Take)
+            );
             assert!((0..frame.len()).all(|end| read(&frame[..end], to).is_none()));
         }
     }

@@ -25,6 +25,8 @@ pub(crate) struct Lan {
     state: Mutex<State>,
     /// Notified when the agents that serve an app's address stop sending ARP requests. Their members may have failed.
     pub(crate) silence: Notify,
+    /// Notified when a migration may have begun.
+    pub(crate) migrations: Notify,
 }
 
 #[derive(Default)]

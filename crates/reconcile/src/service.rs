@@ -7,6 +7,7 @@ mod endpoints;
 mod handover;
 pub(crate) mod host;
 mod marks;
+pub mod migration;
 pub mod netfilter;
 mod observe;
 mod tracker;

@@ -4,6 +4,7 @@
 pub mod election;
 pub(crate) mod handover;
 pub mod lan;
+pub mod migration;
 pub mod silence;
 
 use core::time::Duration;

@@ -91,7 +91,7 @@ async fn delete_service(fence: &Fence<'_>, app: &str) -> Result<(), Error> {
         service_state: Some(service::of_app(network, &cluster.project, app)),
         ..Observation::default()
     };
-    service::forward(fence, app, &routes::removals(&seen)).await?;
+    service::forward(fence, app, &routes::removals(&seen), false).await?;
     service::bridge::delete(cluster, app).await;
     Ok(())
 }

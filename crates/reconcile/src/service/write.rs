@@ -34,10 +34,12 @@ const MAX_SWITCHES: usize = 3;
 const SETTLE: Duration = Duration::from_millis(500);
 
 /// Writes the app's ports into each route's forward. Returns the new workloads that are unreachable through a forward.
+/// `is_followed`: the app's address follows a live migration.
 pub(crate) async fn forward(
     fence: &Fence<'_>,
     app: &str,
     routes: &[Route],
+    is_followed: bool,
 ) -> Result<Vec<String>, Error> {
     // A route with `hands_over` makes its member pass the address to another member, whose forward must exist by
     // then. So write those routes last.
@@ -50,7 +52,7 @@ pub(crate) async fn forward(
     {
         let switches = routes
             .into_iter()
-            .map(|route| Writer::new(fence, app, route).switch(route));
+            .map(|route| Writer::new(fence, app, route, is_followed).switch(route));
         for switched in join_all(switches).await {
             unreachable.extend(switched?);
         }
@@ -95,10 +97,12 @@ struct Writer<'a> {
     owner: String,
     listen: &'a ForwardKey,
     is_on_host: bool,
+    /// Whether a machine can bring open connections. An evacuated member keeps its forward until the machine returns.
+    needs_snat: bool,
 }
 
 impl<'a> Writer<'a> {
-    fn new(fence: &'a Fence<'a>, app: &'a str, route: &'a Route) -> Self {
+    fn new(fence: &'a Fence<'a>, app: &'a str, route: &'a Route, is_followed: bool) -> Self {
         let owner = owner(&fence.cluster().project, app);
         Self {
             fence,
@@ -106,6 +110,7 @@ impl<'a> Writer<'a> {
             owner,
             listen: &route.listen,
             is_on_host: route.is_on_host,
+            needs_snat: is_followed && !route.is_on_host && !route.rules.is_empty(),
         }
     }
 
@@ -183,10 +188,7 @@ impl<'a> Writer<'a> {
             if expected.is_some_and(|expected| self.share(before.as_ref()) != *expected) {
                 return Ok(None);
             }
-            let request = match (
-                before.is_some(),
-                marks::with_share(before, &self.owner, share),
-            ) {
+            let request = match (before.is_some(), self.with_share(before, share)) {
                 (false, Some(put)) => forward::create(project, network, address, &put),
                 (true, Some(put)) => forward::put(project, network, address, &put),
                 (_, None) => forward::delete(project, network, address),
@@ -224,7 +226,7 @@ impl<'a> Writer<'a> {
         self.fence
             .send(on(forward::delete(project, network, address), member))
             .await?;
-        if let Some(put) = marks::with_share(Some(before), &self.owner, share) {
+        if let Some(put) = self.with_share(Some(before), share) {
             self.fence
                 .send(on(forward::create(project, network, address, &put), member))
                 .await?;
@@ -249,6 +251,15 @@ impl<'a> Writer<'a> {
         match cluster.client.send(on(request, &self.listen.member)).await {
             Err(error) if error.is_not_found() => Ok(None),
             forward => Ok(Some(forward?.put)),
+        }
+    }
+
+    fn with_share(&self, before: Option<ForwardPut>, share: &Share) -> Option<ForwardPut> {
+        let put = marks::with_share(before, &self.owner, share);
+        if self.needs_snat {
+            put.map(marks::with_snat)
+        } else {
+            put
         }
     }
 

@@ -2,6 +2,7 @@
 //! leader. Each eligible agent sends regular ARP requests. It takes the address if no machine answers, and gives the
 //! address up if another machine claims it.
 
+mod arrivals;
 mod moves;
 
 use core::time::Duration;
@@ -80,6 +81,8 @@ pub struct Election {
     now: usize,
     uncertain_until: usize,
     duties: BTreeMap<Ipv4Addr, Candidacy>,
+    /// The addresses of machines that run on this member, although Incus may still list them on another.
+    arrivals: BTreeMap<Ipv4Addr, Candidacy>,
     states: BTreeMap<Ipv4Addr, State>,
     /// The workloads of this member that have no network lease.
     cut_off: BTreeSet<String>,
@@ -94,11 +97,15 @@ impl Election {
     pub fn reset(&mut self, own: AgentMacs) {
         self.own = own;
         self.states.clear();
+        for (address, duty) in self.arrivals.clone() {
+            self.on_arrival(address, duty);
+        }
     }
 
     /// Sets the addresses that this member can serve, after a complete read of the cluster. Hands over any other
     /// address that the agent holds.
-    pub fn set_candidacies(&mut self, duties: BTreeMap<Ipv4Addr, Candidacy>) {
+    pub fn set_candidacies(&mut self, mut duties: BTreeMap<Ipv4Addr, Candidacy>) {
+        duties.extend(self.arrivals.clone());
         // If a cluster read failed recently, hand nothing over: another agent may already hold the addresses.
         if self.now >= self.uncertain_until {
             self.hand_over(|address, _| !duties.contains_key(&address), Duration::MAX);
@@ -144,6 +151,12 @@ impl Election {
             return;
         };
         let now = self.now;
+        if self.arrivals.contains_key(&address) {
+            // The old holder has missed the message.
+            *state = State::holder(now);
+            self.outbox.push((Message::Take, address));
+            return;
+        }
         if let State::Holder(Holder {
             since,
             conflict_since,

@@ -26,6 +26,8 @@ pub enum Message {
     Accept(Mac),
     /// Tells the agent that sent `Accept` to announce the address now. The field is that agent's MAC address.
     Give(Mac),
+    /// Tells all agents that the workload has migrated to the sender's member, which answers from now on.
+    Take,
 }
 
 /// A TCP packet from a client.

@@ -18,6 +18,7 @@ use domain_protection::lost::{self, OnLoss};
 use domain_spec::app::device::address::split_addresses;
 use domain_spec::app::place::Place;
 use domain_spec::app::{AppSpec, AppType, Strategy, Volume, key};
+use domain_workloads::address::migration::is_followed;
 use domain_workloads::render::{Cards, Files, RenderContext, render};
 use domain_workloads::rollout::new_volume::NewVolume;
 use domain_workloads::rollout::step::{AttachedVolume, Step, StepOutput, without_volume};
@@ -138,9 +139,14 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
             description,
         } => service::bridge::set_check_proxy(fence, name, *proxy, description).await?,
         Step::Forward { routes } => {
-            return service::forward(fence, &template.spec.name, routes)
-                .await
-                .map(StepOutput::Unreachable);
+            return service::forward(
+                fence,
+                &template.spec.name,
+                routes,
+                is_followed(template.spec),
+            )
+            .await
+            .map(StepOutput::Unreachable);
         }
         Step::Stop { name, grace, .. } => return stop(fence, name, *grace).await,
         Step::ReleaseAddresses { name, .. } => {

@@ -82,6 +82,12 @@ impl Election {
                 }
                 return;
             }
+            (Message::Take, _) if from.member != own.member => {
+                *state = State::standby(now);
+                self.arrivals.remove(&address);
+                self.partners.insert(address, from.member);
+                return;
+            }
             (Message::Offer, State::Standby { .. }) => Message::Accept(from.nic),
             (
                 Message::Accept(_),

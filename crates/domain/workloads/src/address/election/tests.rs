@@ -254,3 +254,58 @@ fn a_handover_waits_for_a_silent_connection_until_it_closes_or_drain_is_over() {
         assert_eq!(lan.after(waits), [1]);
     }
 }
+
+/// Returns a LAN in which the only machine behind the address has just migrated from member 0 to member 2.
+fn after_a_migration() -> Lan {
+    let mut lan = Lan::new();
+    let duty = lan.agents[0].duties[&ADDRESS].clone();
+    for agent in &mut lan.agents[1..] {
+        agent.set_candidacies(BTreeMap::new());
+    }
+    assert_eq!(lan.after(10), [0]);
+    lan.agents[2].on_arrival(ADDRESS, duty);
+    lan
+}
+
+#[test]
+fn open_connections_follow_a_migrated_machine_at_once_despite_an_outdated_read() {
+    let mut lan = after_a_migration();
+    lan.deliver(2);
+    assert_eq!(lan.after(0), [2]);
+    lan.agents[2].set_candidacies(BTreeMap::new());
+    for _ in 0..10 {
+        assert_eq!(lan.send(5000, false), Some(2));
+        assert_eq!(lan.after(1), [2]);
+    }
+}
+
+#[test]
+fn the_address_follows_a_migrated_machine_although_a_message_is_lost() {
+    let mut lan = after_a_migration();
+    lan.agents[2].take_messages();
+    assert_eq!(lan.after(1), [2]);
+    assert_eq!(lan.send(5000, false), Some(2));
+}
+
+#[test]
+fn the_address_returns_after_a_failed_migration() {
+    let mut lan = after_a_migration();
+    assert_eq!(lan.after(1), [2]);
+    lan.agents[2].cancel_arrival(ADDRESS);
+    assert_eq!(lan.after(1), [0]);
+    assert_eq!(lan.send(5000, false), Some(0));
+}
+
+#[test]
+fn nothing_drains_to_a_member_that_the_machine_has_left() {
+    let mut lan = Lan::new();
+    lan.after(10);
+    let duty = lan.agents[0].duties.get_mut(&ADDRESS).expect("a duty");
+    duty.workloads.insert("box-g0".to_owned());
+    lan.agents[0].set_candidacies(BTreeMap::new());
+    for (migrated, receiver) in [("other-g0", 0), ("box-g0", 1)] {
+        lan.agents[0].end_drains(|name| name == migrated);
+        lan.after(1);
+        assert_eq!(lan.send(5000, false), Some(receiver));
+    }
+}

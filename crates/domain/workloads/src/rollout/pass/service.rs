@@ -8,6 +8,7 @@ use domain_fleet::observation::Workload;
 use domain_fleet::observation::network::ServiceState;
 
 use super::Pass;
+use crate::address::migration;
 use crate::rollout::slot::{self, Slot, Trial};
 use crate::rollout::step::{DeleteReason, Step};
 use crate::rollout::{Decision, Next};
@@ -24,6 +25,12 @@ impl Pass<'_> {
         let Some(service_state) = &self.observation.service_state else {
             return decision;
         };
+        if migration::is_under_way(self.spec, self.observation) {
+            return Decision {
+                next: Next::Wait(POLL_INTERVAL),
+                ..self.no_steps()
+            };
+        }
         let restarting = self.restarting_replica(&decision);
         let router = Router {
             inputs: self,

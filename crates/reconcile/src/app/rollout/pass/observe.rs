@@ -72,7 +72,7 @@ impl Passes<'_, '_> {
         let (cluster, spec) = (self.rollout.cluster(), self.rollout.spec);
         // Read Incus's operations before its instances, so that a create that ends in between is not missed.
         let pending = if self.recorded().all(|one| self.created.contains(&one.name)) {
-            BTreeSet::new()
+            crate::service::migration::migrating(cluster, spec).await?
         } else {
             busy_instances(cluster, &spec.name, &self.rollout.work).await?
         };

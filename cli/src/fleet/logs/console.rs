@@ -1,6 +1,7 @@
 //! Reads the lines of a workload without a kept log. Incus clears a console at each read, and knows no times.
 
 use domain_workloads::logs::parse::{self, Entry};
+use domain_workloads::logs::screen::without_screen_codes;
 use incus::console::Reader;
 use reconcile::cluster::Cluster;
 use reconcile::context::clock;
@@ -39,7 +40,10 @@ impl Console {
             .iter()
             .rposition(|byte| flushes || *byte == b'\n')
             .map_or(0, |index| index + 1);
-        parse::entries(self.partial.drain(..finished).as_slice(), &[], clock::now())
+        let finished = self.partial.drain(..finished);
+        let lines = finished.as_slice().split_inclusive(|byte| *byte == b'\n');
+        let text = Vec::from_iter(lines.flat_map(without_screen_codes));
+        parse::entries(&text, &[], clock::now())
     }
 }
 

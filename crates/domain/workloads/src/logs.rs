@@ -3,6 +3,7 @@
 pub mod crash;
 pub(crate) mod hooks;
 pub mod parse;
+pub mod screen;
 #[cfg(test)]
 mod tests;
 pub mod times;

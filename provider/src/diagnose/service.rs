@@ -32,8 +32,9 @@ pub(crate) fn outage(spec: &AppSpec, outage: Outage) -> Diagnostic {
 pub(crate) fn no_netfilter(cause: &NoNetfilter, mut apps: [&str; 2]) -> Diagnostic {
     apps.sort_unstable();
     let [one, other] = apps;
-    let own_bridge = "give one of the two apps a `service.address`, with which it gets a bridge of its own. An app that \
-        already has an address gets that bridge only if you replace it while all members are online";
+    let own_bridge = "give one of the two apps a `service.address`, with which a container gets a bridge of its own. An app \
+        that already has an address gets that bridge only if you replace it while all members are online. A virtual \
+        machine gets no such bridge, so deploy the agent for it";
     let (cause, fix) = match cause {
         NoNetfilter::IncusOs => (
             "IncusOS doesn't have the kernel module br_netfilter".to_owned(),
@@ -124,4 +125,17 @@ pub(crate) fn unhealthy(app: &str, findings: &[Finding]) -> Option<Diagnostic> {
 pub(crate) fn describe_finding(finding: &Finding) -> String {
     let reason = finding.reason.iter().map(|reason| format!(" ({reason})"));
     format!("{}{}", finding.summary, reason.collect::<String>()).replace(char::is_control, " ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_warning_about_br_netfilter_offers_a_virtual_machine_no_bridge() {
+        for cause in [NoNetfilter::IncusOs, NoNetfilter::Members(Vec::new())] {
+            let detail = no_netfilter(&cause, ["box", "web"]).detail;
+            assert!(detail.contains("A virtual machine gets no such bridge"));
+        }
+    }
 }

@@ -198,6 +198,7 @@ fn neighbour(name: &str, plan: &Plan<'_>, is_isolated: bool) -> Option<Neighbour
         has_service: !config.attr("service").is_null(),
         has_own_bridge: is_isolated
             || has_address
+                && config.attr("workload").attr("kind").as_str() != Some("vm")
                 && published.is_none_or(|spec| spec.has_own_bridge || spec.address().is_none()),
         stack: config.attr("stack").as_str().map(str::to_owned),
     })

@@ -56,6 +56,7 @@ impl Reachability {
         let moves = !prior.is_null()
             && has_address(config)
             && !has_address(prior)
+            && config.attr("workload").attr("kind").as_str() != Some("vm")
             && session.stacks.is_isolated(config) != Some(true);
         // A client is planned after its server, so only a server needs the published apps.
         let mut published = Vec::new();

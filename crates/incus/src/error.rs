@@ -106,6 +106,16 @@ impl Error {
         matches!(self, Self::Refused { message, .. } if message.contains("Instance is frozen"))
     }
 
+    /// Whether Incus has answered, but can't reach incus-agent in a virtual machine.
+    pub fn is_guest_silent(&self) -> bool {
+        let words = [
+            "VM agent isn't currently running",
+            "Failed to connect to the agent",
+            "Failed to connect to incus-agent",
+        ];
+        matches!(self, Self::Refused { message, .. } | Self::OperationFailed { message, .. } if words.iter().any(|one| message.contains(one)))
+    }
+
     /// Whether the request failed because the host lacks the instance's folder under Incus's `devices/`. Incus creates
     /// that folder when the instance starts.
     pub fn lacks_device_folder(&self) -> bool {

@@ -50,6 +50,8 @@ pub struct Environment {
     pub certificate: String,
     /// The certificate's fingerprint: SHA-256 in hexadecimal.
     pub certificate_fingerprint: String,
+    /// The drivers that can run instances, such as `lxc | qemu`.
+    pub driver: String,
     /// The operating system, such as `IncusOS`.
     pub os_name: String,
     /// The version of the operating system.
@@ -86,6 +88,12 @@ pub fn patch_config(config: &BTreeMap<String, String>) -> Request<()> {
 }
 
 impl Server {
+    /// Whether the server says that it can't run virtual machines. Incus checks QEMU and KVM when it starts.
+    pub fn lacks_qemu(&self) -> bool {
+        let drivers = &self.environment.driver;
+        !drivers.is_empty() && !drivers.contains("qemu")
+    }
+
     /// Returns the major version of Incus, such as 6 for `6.0.4`. To detect a feature, use `api_extensions`.
     pub fn major(&self) -> Option<u32> {
         let digits = self.environment.server_version.split('.').next()?;

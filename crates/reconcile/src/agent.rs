@@ -91,6 +91,7 @@ pub async fn run_task(
     };
     let actor = Actor::Agent(Box::new(acting));
     let context = Context {
+        guest: domain_workloads::guest::Expectations::default(),
         cluster,
         actor,
         deadline,

@@ -11,12 +11,16 @@ use crate::cluster::Cluster;
 use crate::health::dialer::Dialer;
 use deadline::Deadline;
 use domain_fleet::store::history::Author;
+use domain_workloads::guest::Expectations;
 
 #[derive(Clone)]
 pub struct Context {
     pub cluster: Cluster,
     pub actor: Actor,
     pub deadline: Deadline,
+    /// What a new virtual machine must show before its promotion. Only a strict apply sets it, so that it fails no repair
+    /// and no failover.
+    pub guest: Expectations,
 }
 
 #[derive(Debug, Clone)]
@@ -34,6 +38,7 @@ impl Context {
             cluster: cluster.clone(),
             actor: Actor::User,
             deadline: deadline.clone(),
+            guest: Expectations::default(),
         }
     }
 
@@ -42,6 +47,7 @@ impl Context {
             cluster,
             actor: self.actor.clone(),
             deadline: self.deadline.clone(),
+            guest: self.guest.clone(),
         }
     }
 

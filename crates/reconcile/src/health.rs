@@ -4,12 +4,13 @@
 pub mod continuous;
 pub(crate) mod dialer;
 pub(crate) mod exec;
+pub mod guest;
 mod heartbeat;
 mod inside;
 mod lan;
 mod network;
 
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::OnceLock;
 
 use domain_fleet::observation::network::ServiceState;
@@ -35,6 +36,8 @@ pub(crate) struct ProbeTarget {
     started_at: Option<Moment>,
     nics: Nics,
     exec: ExecOptions,
+    /// The declared `health.address`.
+    declared_address: Option<Ipv4Addr>,
     /// How the check reaches the workload.
     access: Access,
     /// Whether Incus connects from inside the workload.
@@ -123,6 +126,7 @@ impl ProbeTarget {
             exec: spec.exec_options(observation.containers.get(&workload.name)),
             is_from_inside: nics.is_some_and(Nics::is_checked_from_inside),
             needs_lan_lease: nics.is_some_and(|nics| nics.has_lan) && spec.networking.uses_dhcp(),
+            declared_address: spec.health.address,
             addresses: OnceLock::new(),
             access: observation
                 .service_state

@@ -7,6 +7,7 @@ mod change;
 mod data_checks;
 pub(super) mod defaults;
 mod first_stop;
+mod guest;
 mod import;
 pub(super) mod model;
 mod peers;
@@ -49,11 +50,11 @@ pub(crate) struct App {
 impl App {
     pub(crate) fn new(session: Arc<Session>) -> Self {
         Self {
-            session,
+            session: Arc::clone(&session),
             services: service::ServiceCheck::default(),
             planned: planned::PlannedApps::default(),
             deposed: Deposed::default(),
-            changes: takeover::Changes::default(),
+            changes: takeover::Changes::new(session),
             reachability: reachability::Reachability::default(),
         }
     }
@@ -164,6 +165,7 @@ impl Resource for App {
         };
         let of_networks = Box::pin(super::networking::check_plan(&self.session, config, prior));
         let of_peers = Box::pin(peers::check(&self.session, &self.planned, config, prior));
+        let of_guest = guest::check_plan(&self.session, spec.as_ref(), config, prior);
         let all = async {
             <[Diagnostics; 12]>::from(tokio::join!(
                 of_new_app,
@@ -181,7 +183,7 @@ impl Resource for App {
             ))
         };
         tokio::select! {
-            all = all => all.into_iter().flatten().collect(),
+            all = all => all.into_iter().flatten().chain(of_guest).collect(),
             () = call.until_stopped() => Diagnostics::new(),
         }
     }
@@ -211,6 +213,7 @@ impl Resource for App {
                 );
                 let warnings = warnings.await;
                 applied.diagnostics.extend(warnings);
+                guest::check_applied(&cluster, &mut applied, call).await;
                 // A refresh usually reports the certificate warnings. No refresh precedes a create, so add them here.
                 applied.diagnostics.extend(self.session.notices(&cluster));
                 applied
@@ -253,6 +256,7 @@ impl Resource for App {
                 );
                 let warnings = warnings.await;
                 applied.diagnostics.extend(warnings);
+                guest::check_applied(&cluster, &mut applied, call).await;
                 applied
             }
             Err(none) => Applied::failed(request.prior, none.diagnostic()).private(request.private),

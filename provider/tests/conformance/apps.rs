@@ -133,6 +133,7 @@ pub(super) fn app(run: Conformance) -> Conformance {
         // These need an exclusive app.
         "lan",
         "network_of",
+        "health.address",
     ];
     let run = of_others
         .into_iter()

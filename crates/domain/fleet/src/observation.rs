@@ -310,6 +310,9 @@ pub struct Observation {
     /// Members that lack a device of `workload.devices_everywhere`, each with the name of one.
     #[serde(skip)]
     pub lacking: BTreeMap<String, String>,
+    /// The members, or the single server, that can't run the app's virtual machines. They are also in `forbidden`.
+    #[serde(skip)]
+    pub without_qemu: BTreeSet<String>,
     /// Members on which another instance already uses a host port or an address that this app needs.
     #[serde(skip)]
     pub occupied: BTreeSet<String>,

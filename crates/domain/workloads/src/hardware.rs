@@ -1,5 +1,7 @@
 //! Decides which members have the devices in `workload.devices_everywhere`. Only those members get the app's workloads.
 
+pub mod qemu;
+
 use std::collections::BTreeMap;
 
 use domain_fleet::observation::{MemberStatus, Observation};
@@ -20,13 +22,15 @@ pub enum Bus {
 /// A piece of hardware that a member lists, with its values under the keys that select it.
 pub type Listed = (Bus, BTreeMap<&'static str, String>);
 
-/// What a member needs for one device.
+/// What a member needs for an app, or for one of its devices.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Requirement {
     /// Hardware with all of these values.
     Listed(Bus, BTreeMap<&'static str, String>),
     /// A device file.
     Path(String),
+    /// QEMU and KVM.
+    VirtualMachines,
 }
 
 impl Requirement {

@@ -60,6 +60,7 @@ pub fn check(
         member::check_exists(spec, observation).or_else(|| check_data_stays(spec, observation)),
     );
     issues.extend(super::hardware::check(spec, observation));
+    issues.extend(super::hardware::qemu::check(spec, observation));
     quota::check(spec, facts, observation, &mut issues);
     existing_volumes::check(spec, facts, observation, &mut issues);
     volumes::check_name_lengths(spec, facts, observation, &mut issues);

@@ -6,6 +6,7 @@ pub mod autostart;
 mod cards;
 pub(crate) mod disks;
 pub(crate) mod files;
+pub(crate) mod guest;
 pub mod hosts;
 mod identity;
 mod init;
@@ -168,6 +169,7 @@ pub fn render(
         identity::render(&mut rendered, spec, &name, &render_context.target);
         oci::skip_dhcpv6(&mut rendered, &render_context.target);
     }
+    guest::render(&mut rendered, spec, &render_context.target);
     networking::render(&mut rendered, spec, &render_context.target);
     cards::render(
         &mut rendered,

@@ -1,4 +1,4 @@
-//! Asks the members whether they have the devices in `workload.devices_everywhere`. `domain_workloads::hardware` compares.
+//! Asks the members whether they can run virtual machines, and have the devices in `workload.devices_everywhere`. `domain_workloads::hardware` compares.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -6,7 +6,7 @@ use std::sync::{Mutex, PoisonError};
 
 use domain_fleet::facts::Facts;
 use domain_fleet::observation::Observation;
-use domain_spec::app::AppSpec;
+use domain_spec::app::{AppSpec, Kind};
 use domain_workloads::hardware::{self, Bus, Listed, Requirement};
 use domain_workloads::preflight::mounts::Probe;
 use futures_util::future::join_all;
@@ -28,7 +28,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) struct Answers(Mutex<BTreeMap<(String, Requirement), (bool, Instant)>>);
 
 /// Excludes the members that lack one of the app's devices. A member that doesn't answer keeps its last answer. Sends no
-/// request for an app without `devices_everywhere`.
+/// request for a container without `devices_everywhere`.
 pub(crate) async fn annotate(
     cluster: &Cluster,
     spec: &AppSpec,
@@ -47,6 +47,36 @@ pub(crate) async fn annotate(
         }
     }
     seen.exclude_lacking(lacking);
+    if spec.workload.kind == Kind::Vm {
+        for server in Box::pin(without_qemu(cluster, (spec, facts), &members)).await {
+            hardware::qemu::exclude(spec, seen, &server);
+        }
+    }
+}
+
+/// Returns the members, or the single server, that can't run virtual machines.
+async fn without_qemu(
+    cluster: &Cluster,
+    (spec, facts): (&AppSpec, &Facts),
+    members: &[String],
+) -> Vec<String> {
+    if !facts.server.is_clustered {
+        let server = cluster.server().await.ok().filter(|one| one.lacks_qemu());
+        return Vec::from_iter(server.map(|one| one.environment.server_name.clone()));
+    }
+    let asked = members.iter().map(|member| {
+        Box::pin(is_met(
+            cluster,
+            (spec, facts),
+            member,
+            &Requirement::VirtualMachines,
+        ))
+    });
+    let answers = members.iter().zip(join_all(asked).await);
+    answers
+        .filter(|(_, answer)| *answer == Some(false))
+        .map(|(member, _)| member.clone())
+        .collect()
 }
 
 async fn is_met(
@@ -71,6 +101,10 @@ async fn is_met(
     let ask = async {
         Ok::<_, Error>(match requirement {
             Requirement::Listed(..) => requirement.is_met_by(&list(cluster, member).await?),
+            Requirement::VirtualMachines => {
+                let request = incus::server::get().target(member);
+                !cluster.client.send(request).await?.lacks_qemu()
+            }
             Requirement::Path(path) => {
                 mounts::run(cluster, Probe::of_path(spec, facts, member, path))
                     .await?

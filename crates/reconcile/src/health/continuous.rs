@@ -13,7 +13,7 @@ use incus::service::{self, Via};
 use tokio::sync::Semaphore;
 
 use super::network::{self, describe_error};
-use super::{ProbeTarget, exec, heartbeat, inside, lan};
+use super::{ProbeTarget, exec, guest, heartbeat, inside, lan};
 use crate::agent::Nic;
 use crate::cluster::Cluster;
 use crate::context::clock;
@@ -71,6 +71,7 @@ impl Checker {
             name: target.workload.clone(),
             started_at: clock::parse(&target.started_at),
             nics: declared.nics.clone(),
+            declared_address: declared.address,
             exec: declared.exec.clone(),
             needs_lan_lease: declared.needs_lan_lease,
             ..ProbeTarget::default()
@@ -86,14 +87,27 @@ impl Checker {
                 let _permit = self.commands.acquire().await;
                 let command = exec::Command::health(command, *timeout);
                 let probe = exec::command(&self.cluster, &probed, command, &declared.secrets);
-                Box::pin(probe)
-                    .await
-                    .map_or_else(|error| Outcome::Unknown(error.to_string()), outcome)
+                match Box::pin(probe).await {
+                    Ok(probe) => outcome(probe),
+                    Err(error) if error.is_guest_silent() => {
+                        Outcome::Failed(guest::SILENT.to_owned())
+                    }
+                    Err(error) => Outcome::Unknown(error.to_string()),
+                }
             }
             Check::HeartbeatFile { path } => {
                 let _permit = self.state_reads.acquire().await;
                 let probe = Box::pin(heartbeat::file(&self.cluster, &probed, path)).await;
-                probe.map_or_else(|| Outcome::Unknown(NO_ANSWER.to_owned()), outcome)
+                match probe {
+                    Some(probe) => outcome(probe),
+                    // The answer about a file has no body, and so no reason.
+                    None if declared.has_own_kernel
+                        && guest::is_silent(&self.cluster, &probed.name).await =>
+                    {
+                        Outcome::Failed(guest::SILENT.to_owned())
+                    }
+                    None => Outcome::Unknown(NO_ANSWER.to_owned()),
+                }
             }
             Check::Http { port, .. } | Check::Tcp { port } => {
                 let outcome = self.over_network(declared, &probed, *port, cached).await;

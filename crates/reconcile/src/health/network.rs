@@ -99,6 +99,9 @@ pub(super) async fn address(
         Ok(state) => state,
         Err(why) => return Some(Err(why)),
     };
+    if let Some(address) = target.declared_address {
+        return Some(Ok((address, port).into()));
+    }
     if nics.attachment.is_some() {
         return Some(Ok((Ipv4Addr::LOCALHOST, port).into()));
     }
@@ -110,11 +113,15 @@ pub(super) async fn address(
     let address = state
         .service_address(|name, hwaddr| nics.is_checked(name, hwaddr))
         .map(|address| SocketAddr::new(address, port));
-    Some(
-        address.ok_or_else(|| {
-            format!("{name} has no address yet on a network card that Incus gave it")
-        }),
-    )
+    Some(address.ok_or_else(|| {
+        // Incus counts no processes in a virtual machine without incus-agent.
+        let advice = if state.processes < 0 {
+            "; without incus-agent, Incus can't see an address on the LAN, so set `health.address`"
+        } else {
+            ""
+        };
+        format!("{name} has no address yet on a network card that Incus gave it{advice}")
+    }))
 }
 
 /// Names the workload, and the check's port if a forward or a proxy device hides it.

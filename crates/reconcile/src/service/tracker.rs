@@ -68,7 +68,11 @@ impl Tracker {
         } = *inputs;
         let has_forwards = concerns(spec, work);
         let has_links = observation.nics.values().any(|nics| !nics.links.is_empty());
-        let checked_port = spec.health.check.port().filter(|_| has_links);
+        let checked_port = spec
+            .health
+            .check
+            .port()
+            .filter(|_| has_links && spec.health.address.is_none());
         let keeps_address =
             spec.strategy() == Strategy::StopReplace && (has_links || has_link(spec, facts));
         let drain_times = spec.drain_times();

@@ -58,7 +58,7 @@ pub(super) fn server(incus: &Incus, call: &Call) -> HandlerResult {
         "auth_user_method": "unix",
         "environment": {
             "addresses": [], "architectures": [ARCHITECTURE, "i686"], "certificate": "",
-            "certificate_fingerprint": fingerprint(&state), "driver": "lxc", "driver_version": "5.0.2",
+            "certificate_fingerprint": fingerprint(&state), "driver": "lxc | qemu", "driver_version": "5.0.2 | 7.2.0",
             "firewall": "nftables", "kernel": "Linux", "kernel_architecture": ARCHITECTURE, "kernel_features": {},
             "kernel_version": "6.1.0", "lxc_features": {}, "os_name": "Simulator", "os_version": "1",
             "project": "default", "server": "incus", "server_clustered": clustered,

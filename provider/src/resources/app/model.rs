@@ -41,6 +41,7 @@ pub(in crate::resources) fn declared(object: &Value) -> Declared {
             healthy_deadline: text(health.attr("healthy_deadline")),
             interval: text(health.attr("interval")),
             on_failure: text(health.attr("on_failure")),
+            address: text(health.attr("address")),
         }),
         service: given(object.attr("service"), |service| DeclaredService {
             ports: given(service.attr("ports"), list),

@@ -180,6 +180,11 @@ fn health() -> Attribute {
              and `tcp` checks from the machine that runs OpenTofu. If that machine has no route to a managed bridge, \
              the provider reaches the workload through a temporary port forward on the workload's member.",
         ),
+        Attribute::string("address").optional().describe(
+            "The IPv4 address to which an `http` or `tcp` check connects. Set it if Incus doesn't know the address, as for \
+             a virtual machine on the LAN without incus-agent. The machine that runs OpenTofu and the workload's member \
+             must reach it. Only for an exclusive app with one replica. A change starts no rollout.",
+        ),
         duration("min_healthy_time").describe(
             "How long a new generation must stay healthy without interruption before it is promoted; `30s` if unset.",
         ),

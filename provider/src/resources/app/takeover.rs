@@ -11,10 +11,11 @@ use reconcile::error::{Error, StoreError};
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
 use crate::activity::Activity;
+use crate::session::Session;
 
 /// The changes of apps in this process.
-#[derive(Default)]
 pub(super) struct Changes {
+    session: Arc<Session>,
     /// The updates and destroys, which may free something.
     activity: Activity,
     /// One lock for each app name. Without it, a create would overtake the destroy of the app with its name.
@@ -24,11 +25,24 @@ pub(super) struct Changes {
 }
 
 impl Changes {
+    pub(super) fn new(session: Arc<Session>) -> Self {
+        Self {
+            session,
+            activity: Activity::default(),
+            names: Mutex::default(),
+            refused: Mutex::default(),
+        }
+    }
+
     pub(super) async fn apply(
         &self,
         context: &Context,
         wanted: ApplyRequest,
     ) -> Result<App, ApplyError> {
+        let context = &Context {
+            guest: super::guest::required(&self.session, &wanted),
+            ..context.clone()
+        };
         loop {
             let seen = self.activity.progress();
             let result = {

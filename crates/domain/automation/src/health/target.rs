@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 use std::collections::BTreeSet;
-use std::net::SocketAddrV4;
+use std::net::{Ipv4Addr, SocketAddrV4};
 
 use domain_fleet::health::{Subject, run_of};
 use domain_fleet::observation::{Nics, Observation, Status, Workload};
@@ -41,6 +41,8 @@ pub enum Method {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WorkloadCheck {
     pub check: Check,
+    /// The declared `health.address`.
+    pub address: Option<Ipv4Addr>,
     pub nics: Nics,
     /// Whether Incus connects from inside the workload.
     pub is_from_inside: bool,
@@ -166,6 +168,7 @@ fn check(
     (spec.health.check != Check::Running {} || needs_lan_lease).then(|| {
         Method::Check(Box::new(WorkloadCheck {
             check: spec.effective_check(),
+            address: spec.health.address,
             is_from_inside: has_clients || nics.is_checked_from_inside(),
             needs_lan_lease,
             has_own_kernel: spec.workload.kind == Kind::Vm,

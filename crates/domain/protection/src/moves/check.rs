@@ -165,6 +165,11 @@ fn app(
             format!("Member {to} doesn't have the device {device} of app {name}"),
             "Choose another member.",
         );
+    } else if seen.without_qemu.contains(to) {
+        refuse(
+            format!("Member {to} can't run virtual machines"),
+            domain_workloads::hardware::qemu::ADVICE,
+        );
     } else if seen.forbidden.contains(to) {
         refuse(
             format!("The project may not use member {to}"),

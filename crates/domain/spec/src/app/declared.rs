@@ -19,6 +19,7 @@ pub use share::DeclaredShare;
 pub use stack::is_host_name;
 
 mod check;
+mod check_address;
 mod devices_everywhere;
 mod exclusive;
 pub mod file;
@@ -171,6 +172,7 @@ pub struct DeclaredHealth {
     pub healthy_deadline: Given<String>,
     pub interval: Given<String>,
     pub on_failure: Given<String>,
+    pub address: Given<String>,
 }
 
 /// The attribute `health.check`.
@@ -248,6 +250,7 @@ impl Declared {
         image::check_kind(image.as_ref(), workload.as_ref(), &mut issues);
         process::check_image(self, image.as_ref(), &mut issues);
         let health = health::read(&self.health, r#type, &mut issues);
+        check_address::check_one_workload(self, r#type, replicas, &mut issues);
         let service = service::read(&self.service, r#type, &mut issues);
         let volumes = volume::read(self, r#type, &mut issues);
         exclusive::check(self, r#type, replicas, &mut issues);

@@ -158,6 +158,8 @@ fn hashed_health(health: &Health) -> Health {
         healthy_deadline,
         interval: _,
         on_failure: _,
+        // A router can give the same workload another address.
+        address: _,
     } = health;
     Health {
         check: check.clone(),

@@ -1,6 +1,7 @@
 //! The health check of an app, and its time limits.
 
 use core::time::Duration;
+use std::net::Ipv4Addr;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -38,6 +39,9 @@ pub struct Health {
     /// What the agent does with an unhealthy workload.
     #[serde(default, skip_serializing_if = "OnFailure::is_default")]
     pub on_failure: OnFailure,
+    /// Where an HTTP or TCP check connects, instead of the address that Incus lists.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub address: Option<Ipv4Addr>,
 }
 
 impl Default for Health {
@@ -48,6 +52,7 @@ impl Default for Health {
             healthy_deadline: HEALTHY_DEADLINE,
             interval: None,
             on_failure: OnFailure::Report,
+            address: None,
         }
     }
 }

@@ -34,6 +34,10 @@ impl Extension {
     /// Disk devices with `initial.copy`.
     pub const INITIAL_COPY: Self = Self::new("disk_initial_copy", "7.0.2");
 
+    /// `systemd.credential.*` in files. An earlier Incus puts the values into the arguments of QEMU. The change has no
+    /// extension, so this names one that came with it or later.
+    pub const CREDENTIAL_FILES: Self = Self::OCI_NETWORK;
+
     /// SFTP for custom volumes.
     pub const VOLUME_SFTP: Self = Self::new("custom_volume_sftp", "6.13");
 
@@ -168,6 +172,13 @@ impl AppSpec {
             (!self.aliases.is_empty(), plain("aliases")),
             (self.is_collector_with_service(), plain("service")),
             (self.has_own_bridge, plain("service.address")),
+            (
+                self.health.address.is_some(),
+                Setting {
+                    since: "0.4.0",
+                    ..plain("health.address")
+                },
+            ),
             (self.health.interval.is_some(), plain("health.interval")),
             (
                 !self.health.on_failure.is_default(),

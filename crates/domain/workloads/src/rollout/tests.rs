@@ -6,6 +6,7 @@ mod cases;
 mod exclusive;
 mod exits;
 mod forecasts;
+mod guests;
 mod health;
 mod late;
 mod machines;

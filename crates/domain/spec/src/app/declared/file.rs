@@ -56,7 +56,7 @@ pub fn read(
         issues.push(Issue::new(
             attribute("files"),
             "A virtual machine can't have `files`",
-            "Incus can't write files into a stopped virtual machine. Use the key `cloud-init.user-data` in `workload.config`.",
+            "Incus can't write files into a stopped virtual machine. Use the key `cloud-init.user-data` in `workload.config`. An image without incus-agent also needs this in `workload.devices`: `cloud-init = { type = \"disk\", source = \"cloud-init:config\" }`.",
         ));
     }
     let mut total = 0;

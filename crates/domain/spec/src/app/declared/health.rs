@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use super::{DeclaredHealth, check};
+use super::{DeclaredHealth, check, check_address};
 use crate::app::health::MIN_INTERVAL;
 use crate::app::{AppType, HEALTHY_DEADLINE, Health, MIN_HEALTHY_TIME, OnFailure};
 use crate::value::duration;
@@ -64,7 +64,9 @@ pub fn read(
             ));
         }
     }
+    let address = check_address::read(&health.address, check.as_ref(), issues);
     Some(Health {
+        address: address?,
         interval: interval?,
         on_failure: on_failure?,
         check: check?,

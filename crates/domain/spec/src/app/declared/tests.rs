@@ -6,6 +6,7 @@ use crate::image::ImageReference;
 use crate::value::issue::Step;
 
 mod attributes;
+mod check_address;
 mod container;
 mod images;
 mod networking;

@@ -118,7 +118,9 @@ impl Pass<'_> {
     /// volumes.
     pub(super) fn detach_steps(&self, place: &Place, keeps: Option<&str>) -> Vec<Step> {
         if !self.is_exclusive()
-            || self.spec.volumes.is_empty() && self.spec.stack_volumes.is_empty()
+            || self.spec.volumes.is_empty()
+                && self.spec.stack_volumes.is_empty()
+                && !crate::guest::has_block_volume(self.spec)
         {
             return Vec::new();
         }

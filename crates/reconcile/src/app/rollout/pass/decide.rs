@@ -1,6 +1,6 @@
 //! The second stage of a pass: checks the health of the candidates, and lets `domain` decide.
 
-use domain_fleet::observation::Observation;
+use domain_fleet::observation::{Observation, Probe};
 use domain_fleet::view::agents::Agents;
 use domain_spec::app::AppType;
 use domain_workloads::rollout::{self, Decision, Next, phase};
@@ -74,9 +74,17 @@ impl<'a> Passes<'_, 'a> {
             .map(|one| if has_clients { one.inside() } else { one })
             .collect();
         let (dialer, secrets) = (self.rollout.context.dialer(), &self.rollout.secrets);
+        let (guest, work) = (&self.rollout.context.guest, &self.rollout.work);
         let check = |target: ProbeTarget| async move {
-            let probe =
+            let mut probe =
                 health::probe(cluster, dialer, &target, &spec.effective_check(), secrets).await?;
+            if probe == Probe::Healthy
+                && observation
+                    .workload(&target.name)
+                    .is_some_and(|one| guest.apply_to(one, spec, work))
+            {
+                probe = Box::pin(health::guest::probe(cluster, &target.name, guest)).await?;
+            }
             Some((target, probe))
         };
         let results: Vec<_> = stream::iter(candidates.into_iter().map(check))

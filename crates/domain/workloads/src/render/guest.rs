@@ -1,0 +1,102 @@
+//! Brings settings into a virtual machine, whose services inherit no environment from Incus.
+
+use domain_spec::app::device::Devices;
+use domain_spec::app::{AppSpec, Extension, Kind};
+
+use super::{Rendered, Target};
+
+/// The credentials are SMBIOS strings, and all SMBIOS tables together may have only 64 KiB.
+const MAX_CREDENTIAL_BYTES: usize = 32 * 1024;
+
+/// The source of the disk from which cloud-init reads its settings.
+const CLOUD_INIT_SOURCE: &str = "cloud-init:config";
+
+pub(super) fn render(rendered: &mut Rendered, spec: &AppSpec, target: &Target) {
+    if spec.workload.kind == Kind::Vm && target.has(Extension::CREDENTIAL_FILES) {
+        credentials(rendered, target);
+    }
+}
+
+/// Repeats the variables and secrets as systemd credentials, the shortest first. A declared credential stays.
+fn credentials(rendered: &mut Rendered, target: &Target) {
+    let declared = rendered.expanded_config(target);
+    let credential = |(key, value): (&String, &String)| {
+        let name = key.strip_prefix("environment.")?;
+        let [text, binary] =
+            ["credential", "credential-binary"].map(|form| format!("systemd.{form}.{name}"));
+        let is_free = !declared.contains_key(&text) && !declared.contains_key(&binary);
+        (is_free && !value.contains('\0')).then(|| (text, value.clone()))
+    };
+    let mut credentials = Vec::from_iter(rendered.config.iter().filter_map(credential));
+    credentials.sort_by_key(|(_, value)| value.len());
+    let mut total = 0;
+    rendered
+        .config
+        .extend(credentials.into_iter().take_while(|(key, value)| {
+            total += key.len() + value.len();
+            total <= MAX_CREDENTIAL_BYTES
+        }));
+}
+
+/// Whether a virtual machine declares settings for cloud-init, and none of its `devices` carries them.
+pub(crate) fn lacks_cloud_init_disk(spec: &AppSpec, devices: &Devices) -> bool {
+    let is_setting = |key: &String| {
+        matches!(
+            key.split_once('.'),
+            Some((
+                "cloud-init" | "user",
+                "user-data" | "vendor-data" | "network-config"
+            ))
+        )
+    };
+    let mut sources = devices.values().filter_map(|device| device.get("source"));
+    spec.workload.kind == Kind::Vm
+        && spec.workload.config.keys().any(is_setting)
+        && sources.all(|source| source != CLOUD_INIT_SOURCE)
+}
+
+#[cfg(test)]
+mod tests {
+    use domain_spec::app::place::Place;
+    use domain_spec::app::secret::Secret;
+
+    use super::*;
+    use crate::guest::tests::machine;
+    use crate::render::RenderContext;
+
+    fn credentials_of(spec: &AppSpec, extension: &str) -> Vec<String> {
+        let mut context = RenderContext::default();
+        context.secrets.shared = [("TOKEN".to_owned(), Secret::new("s3"))].into();
+        context.target.extensions.insert(extension.to_owned());
+        let config = crate::render::render(spec, &Place::FIRST, 0, &[], None, &context).config;
+        let line = |(key, value): (String, String)| {
+            Some(format!(
+                "{}={value}",
+                key.strip_prefix("systemd.credential.")?
+            ))
+        };
+        config.into_iter().filter_map(line).collect()
+    }
+
+    #[test]
+    fn a_virtual_machine_gets_its_variables_and_secrets_as_credentials() {
+        let (mut spec, huge) = (machine(), "x".repeat(MAX_CREDENTIAL_BYTES));
+        let variables = [("HUGE", huge.as_str()), ("MODE", "fast"), ("OWN", "new")];
+        spec.workload.environment = variables
+            .map(|(name, value)| (name.to_owned(), value.to_owned()))
+            .into();
+        spec.workload.config = [("systemd.credential.OWN".to_owned(), "kept".to_owned())].into();
+        let extension = Extension::CREDENTIAL_FILES.name;
+        assert_eq!(
+            credentials_of(&spec, extension),
+            ["MODE=fast", "OWN=kept", "TOKEN=s3"]
+        );
+        spec.workload.kind = Kind::Container;
+        assert_eq!(credentials_of(&spec, extension), ["OWN=kept"]);
+    }
+
+    #[test]
+    fn no_secret_gets_into_the_arguments_of_qemu() {
+        assert!(credentials_of(&machine(), "instance_systemd_credentials").is_empty());
+    }
+}

@@ -14,6 +14,7 @@ mod health;
 mod join;
 mod many;
 mod media;
+mod migration;
 mod moves;
 mod networks;
 mod plan;
@@ -80,6 +81,7 @@ const BENCHMARKS: &[(&str, Benchmark)] = &[
     ("rollout", |context| on_one_server(context, rollout::run)),
     ("upgrade", upgrade::run),
     ("moves", moves::run),
+    ("migration", migration::run),
     ("failover", failover::run),
     ("copies", copies::run),
     ("backups", backups::run),

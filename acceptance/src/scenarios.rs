@@ -69,7 +69,7 @@ pub(crate) mod status_page;
 pub(crate) mod sync;
 mod toy;
 pub(crate) mod tunnel;
-mod virtual_machines;
+pub(crate) mod virtual_machines;
 
 use std::cmp::Reverse;
 use std::fmt::Write as _;

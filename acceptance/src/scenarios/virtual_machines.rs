@@ -1,5 +1,9 @@
 //! Tests real virtual machines as workloads, in software emulation.
 
+mod connections;
+mod guests;
+pub(crate) mod migration;
+
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
@@ -9,16 +13,57 @@ use crate::lab::{Lab, NETWORK};
 use crate::process::{run, tool, wait_until};
 use crate::scenario::{Context, Need, Scenario, Tier};
 
-pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
-    name: "an_appliance_restarts_after_a_kernel_panic",
-    proves: "A virtual machine without incus-agent passes its HTTP check. After a kernel panic, the agent restarts it \
+pub(super) const SCENARIOS: &[Scenario] = &[
+    Scenario {
+        name: "an_appliance_restarts_after_a_kernel_panic",
+        proves: "A virtual machine without incus-agent passes its HTTP check. After a kernel panic, the agent restarts it \
              with its root disk.",
-    group: "vms",
-    needs: &[Need::Incus7, Need::X86],
-    seconds: 150,
-    tier: Tier::Scenarios,
-    run: restarts_after_panic,
-}];
+        group: "vms",
+        needs: &[Need::Incus7, Need::X86],
+        seconds: 150,
+        tier: Tier::Scenarios,
+        run: restarts_after_panic,
+    },
+    Scenario {
+        name: "a_live_migration_keeps_open_connections",
+        proves: "Open connections to a service address survive `homelabctl move`, `incus move` and an evacuation, also \
+                 if the guest sends first. Only the new member keeps a forward.",
+        group: "vms",
+        needs: &[Need::Incus7, Need::X86],
+        seconds: 240,
+        tier: Tier::Scenarios,
+        run: migration::keeps_connections,
+    },
+    Scenario {
+        name: "a_blank_disk_replaces_no_machine_in_strict_mode",
+        proves: "A machine with incus-agent mounts its volume, gets its secret as a credential, and restarts after a \
+                 kernel panic. A blank disk then fails in strict mode, and gets warnings without it.",
+        group: "vms",
+        needs: &[Need::Incus7, Need::X86],
+        seconds: 420,
+        tier: Tier::Scenarios,
+        run: guests::with_agent,
+    },
+    Scenario {
+        name: "an_appliance_on_the_lan_is_checked_at_its_address",
+        proves: "An appliance whose address Incus doesn't know passes a check with `health.address`. The apply names \
+                 its unmounted volume and the missing disk for cloud-init. Its log doesn't clear the screen.",
+        group: "vms",
+        needs: &[Need::Incus7, Need::X86],
+        seconds: 120,
+        tier: Tier::Scenarios,
+        run: guests::without_agent,
+    },
+    Scenario {
+        name: "a_cluster_without_qemu_refuses_a_virtual_machine",
+        proves: "The apply refuses a virtual machine that no member can run, and creates nothing.",
+        group: "vms",
+        needs: &[Need::Incus7, Need::X86],
+        seconds: 30,
+        tier: Tier::Scenarios,
+        run: guests::without_qemu,
+    },
+];
 
 const ADDRESS: &str = "10.77.0.50";
 const WORKLOAD: &str = "box-g0";

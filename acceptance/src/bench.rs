@@ -8,6 +8,7 @@ mod chores;
 mod convert;
 mod copies;
 mod devices;
+mod disk_image;
 mod domain;
 mod failover;
 mod health;
@@ -75,6 +76,7 @@ const BENCHMARKS: &[(&str, Benchmark)] = &[
     ("secrets", secrets::run),
     ("convert", convert::run),
     ("media", media::run),
+    ("disk-image", disk_image::run),
     ("join", join::run),
     ("service", service::run),
     ("networks", networks::run),

@@ -4,6 +4,7 @@
 mod adoption;
 pub(crate) mod agent;
 mod app;
+pub(crate) mod appliances;
 pub(crate) mod auto_failover;
 pub(crate) mod chores;
 mod collector;
@@ -159,6 +160,7 @@ pub fn all() -> Vec<Scenario> {
         tunnel::SCENARIOS,
         virtual_machines::SCENARIOS,
         devices::SCENARIOS,
+        appliances::SCENARIOS,
         simulator::SCENARIOS,
         simulated::SCENARIOS,
         toy::SCENARIOS,

@@ -267,6 +267,11 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
         Error::Rollout(RolloutError::Adoption { refused, .. }) => {
             format!("{}\n\nNothing was changed.", adoption_refusals(refused))
         }
+        Error::Image(ImageError::ImageGone { written, .. } | ImageError::NoImage { written, .. })
+            if domain_spec::image::disk::is_image_name(written) =>
+        {
+            "An apply imports this disk image. Check `image.url` or `image.file`, and apply again.".to_owned()
+        }
         Error::Image(ImageError::NoImage { written, .. }) => {
             let client = incus::ClientPaths::of(|name| std::env::var_os(name));
             format!("{} Nothing was changed.", image::missing_image_hint(written, client.as_ref()))

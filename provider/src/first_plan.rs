@@ -98,8 +98,9 @@ async fn image(
 ) -> Option<Diagnostic> {
     let written = spec.image.reference.as_str();
     let error = match &spec.image.server {
-        // The provider uploads the image of the agent itself.
+        // The provider uploads disk images and the image of the agent itself.
         None if spec.image.agent_version() == Some(agent::VERSION)
+            || domain_spec::image::disk::is_image_name(written)
             || available.has_image(&spec.image.reference) =>
         {
             return None;

@@ -47,7 +47,7 @@ fn peak_of_plan(context: &Context, workspace: &Workspace, text: &str) -> Result<
 }
 
 /// Returns the peak memory of every process that runs this program.
-fn processes_of(program: &Path) -> Vec<f64> {
+pub(super) fn processes_of(program: &Path) -> Vec<f64> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     let ours = entries
         .filter(|entry| fs::read_link(entry.path().join("exe")).is_ok_and(|exe| exe == program));

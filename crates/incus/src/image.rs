@@ -1,5 +1,7 @@
 //! Images and their aliases: `/1.0/images`.
 
+mod split;
+
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
@@ -12,6 +14,8 @@ use crate::image_server::Credentials;
 use crate::lenient::{null_as_empty, texts};
 use crate::operation::Operation;
 use crate::request::{Request, escape, path};
+
+pub use split::{SplitImage, upload_split};
 
 /// The timeout of an upload. A large image takes minutes over a slow link.
 const UPLOAD_LIMIT: Duration = Duration::from_secs(30 * 60);

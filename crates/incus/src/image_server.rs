@@ -1,7 +1,9 @@
 //! Resolves an image name to a digest or a fingerprint, without downloading the image.
 //! Supports OCI registries, simplestreams servers and public Incus servers. Only registries get credentials.
+//! [`Download`] reads a disk image from a web server.
 
 mod credentials;
+mod download;
 pub(crate) mod fetch;
 
 pub mod oci;
@@ -11,6 +13,7 @@ pub mod simplestreams;
 use crate::error::TransportError;
 
 pub use credentials::Credentials;
+pub use download::Download;
 
 /// The name of an image on a simplestreams or Incus server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -36,6 +36,7 @@ pub mod service;
 pub mod trust;
 
 mod envelope;
+mod file_body;
 mod lenient;
 pub mod roots;
 mod sftp;

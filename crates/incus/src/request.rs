@@ -8,6 +8,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, Method};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 use crate::envelope::{Reply, ResponseError};
+pub use crate::file_body::FileBody;
 
 /// The default response timeout. While one member is dead, the others take 10 to 40 seconds to return an error.
 /// The timeout is longer than that, so that the user sees the error from Incus.
@@ -42,6 +43,7 @@ pub enum Body {
     Json(serde_json::Value),
     /// Raw bytes, such as a file or an image.
     Raw(Bytes),
+    File(FileBody),
 }
 
 impl<T> Request<T> {
@@ -94,6 +96,12 @@ impl<T> Request<T> {
     pub(crate) fn raw(mut self, body: Bytes) -> Self {
         self.body = Body::Raw(body);
         self
+    }
+
+    pub(crate) fn file(mut self, body: FileBody) -> Self {
+        let size = body.size();
+        self.body = Body::File(body);
+        self.header("content-length", &size.to_string())
     }
 
     pub(crate) fn query(mut self, key: &'static str, value: impl Into<String>) -> Self {
@@ -230,6 +238,7 @@ impl fmt::Debug for Body {
             Self::Empty => f.write_str("no body"),
             Self::Json(_) => f.write_str("a JSON body"),
             Self::Raw(bytes) => write!(f, "{} bytes", bytes.len()),
+            Self::File(file) => write!(f, "{} bytes", file.size()),
         }
     }
 }

@@ -9,10 +9,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::TryStreamExt as _;
 use futures_util::future::BoxFuture;
 use http::header::{CONTENT_TYPE, HOST};
-use http_body_util::{BodyExt, Full};
-use hyper::body::Incoming;
+use http_body_util::combinators::UnsyncBoxBody;
+use http_body_util::{BodyExt, Full, StreamBody};
+use hyper::body::{Frame, Incoming};
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
 use tokio::time::Instant;
@@ -44,8 +46,11 @@ pub(crate) struct ConnectionPool {
     idle: Mutex<Vec<Idle>>,
 }
 
+/// The body of a request.
+type Outgoing = UnsyncBoxBody<Bytes, std::io::Error>;
+
 struct Connection {
-    sender: SendRequest<Full<Bytes>>,
+    sender: SendRequest<Outgoing>,
     peer: Option<Peer>,
 }
 
@@ -92,7 +97,7 @@ impl ConnectionPool {
 
     fn send<'a>(
         &'a self,
-        mut message: http::Request<Full<Bytes>>,
+        mut message: http::Request<Outgoing>,
         limit: usize,
         packets: &'a [Bytes],
         holds: &'a (dyn Fn() -> bool + Sync),
@@ -187,11 +192,20 @@ impl ConnectionPool {
 fn message<T>(
     request: &Request<T>,
     endpoint: &Endpoint,
-) -> Result<http::Request<Full<Bytes>>, http::Error> {
+) -> Result<http::Request<Outgoing>, http::Error> {
+    let whole = |bytes: Bytes| {
+        Full::new(bytes)
+            .map_err(|never| match never {})
+            .boxed_unsync()
+    };
     let (kind, body) = match request.body() {
-        Body::Empty => (None, Bytes::new()),
-        Body::Json(value) => (Some("application/json"), value.to_string().into()),
-        Body::Raw(bytes) => (Some("application/octet-stream"), bytes.clone()),
+        Body::Empty => (None, whole(Bytes::new())),
+        Body::Json(value) => (Some("application/json"), whole(value.to_string().into())),
+        Body::Raw(bytes) => (Some("application/octet-stream"), whole(bytes.clone())),
+        Body::File(file) => (
+            None,
+            StreamBody::new(file.chunks().map_ok(Frame::data)).boxed_unsync(),
+        ),
     };
     let mut message = http::Request::builder()
         .method(request.method())
@@ -203,7 +217,7 @@ fn message<T>(
     for (name, value) in &request.headers {
         message = message.header(name, value);
     }
-    message.body(Full::new(body))
+    message.body(body)
 }
 
 /// The body size above which the buffer grows to [`OWN_MAPPING`] in one step.

@@ -2,6 +2,8 @@
 
 #[path = "image_servers/config.rs"]
 mod config;
+#[path = "image_servers/download.rs"]
+mod download;
 #[path = "image_servers/login.rs"]
 mod login;
 

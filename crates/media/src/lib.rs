@@ -3,9 +3,12 @@
 //!
 //! All output is streamed into a `Write`, and is reproducible unless it is encrypted. This is a separate crate, with no
 //! workspace dependencies, because the crate that renders seeds must not depend on libraries such as age.
+//!
+//! [`disk`] converts the disk images of virtual machines.
 
 mod archive;
 mod cipher;
+pub mod disk;
 mod fat;
 mod format;
 mod iso;

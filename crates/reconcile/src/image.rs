@@ -3,6 +3,7 @@
 
 mod builds;
 mod config;
+pub mod disk;
 mod keep;
 mod locks;
 mod login;
@@ -108,9 +109,9 @@ async fn resolve_local(cluster: &Cluster, reference: &ImageReference) -> Result<
     let images = all(cluster).await?;
     let mut images = images.iter();
     let image = match reference {
-        ImageReference::Alias(name) => {
-            images.find(|image| image.aliases.iter().any(|alias| alias.name == *name))
-        }
+        ImageReference::Alias(name) => images.find(|image| {
+            image.aliases.iter().any(|alias| alias.name == *name) || disk::has_name(image, name)
+        }),
         ImageReference::Fingerprint(start) => {
             images.find(|image| image.fingerprint.starts_with(start))
         }

@@ -6,6 +6,7 @@ mod agent;
 mod change;
 mod data_checks;
 pub(super) mod defaults;
+mod disk_image;
 mod first_stop;
 mod guest;
 mod import;

@@ -1,6 +1,7 @@
 //! The image of an app: the image server, the image name, and the digest that the provider resolved the name to.
 
 pub mod config;
+pub mod disk;
 pub mod login;
 mod oci;
 mod reference;

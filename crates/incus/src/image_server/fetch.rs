@@ -16,6 +16,7 @@ use http::uri::Authority;
 use http::{HeaderMap, Method, Request, Response, StatusCode, Uri};
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
+use tokio::task::JoinSet;
 
 use super::{Error, ProxyError};
 use crate::envelope::Reply;
@@ -27,6 +28,14 @@ const ANSWER_LIMIT: Duration = Duration::from_secs(30);
 
 /// The maximum number of redirects, which is enough for registries and mirrors.
 const REDIRECTS: usize = 5;
+
+pub(super) const INVALID_URL: &str = "the URL is not a valid http:// or https:// address";
+
+/// A response whose body is not read yet. Dropping it closes the connection.
+pub(super) struct OpenResponse {
+    pub(super) response: Response<Incoming>,
+    _driver: JoinSet<hyper::Result<()>>,
+}
 
 /// An HTTP request.
 pub(crate) struct FetchRequest<'a> {
@@ -53,7 +62,7 @@ impl<'a> FetchRequest<'a> {
 /// Sends a request and follows redirects. An error status is returned as `Ok`.
 pub(crate) fn fetch_url<'a>(question: &'a FetchRequest<'a>) -> BoxFuture<'a, Result<Reply, Error>> {
     Box::pin(async move {
-        timeout(ANSWER_LIMIT, follow_redirects(question))
+        timeout(ANSWER_LIMIT, fetch_whole(question))
             .await
             .unwrap_or_else(|| {
                 Err(Error::Unreachable {
@@ -64,26 +73,35 @@ pub(crate) fn fetch_url<'a>(question: &'a FetchRequest<'a>) -> BoxFuture<'a, Res
     })
 }
 
-async fn follow_redirects(question: &FetchRequest<'_>) -> Result<Reply, Error> {
+async fn fetch_whole(question: &FetchRequest<'_>) -> Result<Reply, Error> {
+    let uri = parse(question.url).ok_or_else(|| Error::unusable(question.url, INVALID_URL))?;
+    let open = follow_redirects(question, uri).await?;
+    collect(open.response, question.max_size)
+        .await
+        .map_err(|cause| Error::Unreachable {
+            url: question.url.to_owned(),
+            cause,
+        })
+}
+
+/// Sends the request to `uri`. The URL in `question` appears only in errors.
+pub(super) async fn follow_redirects(
+    question: &FetchRequest<'_>,
+    mut uri: Uri,
+) -> Result<OpenResponse, Error> {
     let redirected = || Error::Redirected {
         url: question.url.to_owned(),
     };
-    let mut uri = parse(question.url).ok_or_else(|| {
-        Error::unusable(
-            question.url,
-            "the URL is not a valid http:// or https:// address",
-        )
-    })?;
     let mut headers = question.headers.clone();
     let mut has_left_server = false;
     for _ in 0..=REDIRECTS {
         let mut reply = fetch_once(question, &uri, &headers).await?;
         if has_left_server {
             // Drop `WWW-Authenticate`, so that a redirect target can't choose where the credentials are sent.
-            reply.headers.remove(WWW_AUTHENTICATE);
+            reply.response.headers_mut().remove(WWW_AUTHENTICATE);
         }
-        let location = reply.headers.get(LOCATION);
-        let Some(location) = location.filter(|_| reply.status.is_redirection()) else {
+        let location = reply.response.headers().get(LOCATION);
+        let Some(location) = location.filter(|_| reply.response.status().is_redirection()) else {
             return Ok(reply);
         };
         let next = location.to_str().ok().and_then(|text| follow(&uri, text));
@@ -97,7 +115,7 @@ async fn follow_redirects(question: &FetchRequest<'_>) -> Result<Reply, Error> {
     Err(redirected())
 }
 
-fn parse(url: &str) -> Option<Uri> {
+pub(super) fn parse(url: &str) -> Option<Uri> {
     let uri: Uri = url.parse().ok()?;
     let scheme = uri.scheme_str()?;
     (matches!(scheme, "https" | "http") && uri.host().is_some()).then_some(uri)
@@ -120,7 +138,7 @@ async fn fetch_once(
     question: &FetchRequest<'_>,
     uri: &Uri,
     headers: &HeaderMap,
-) -> Result<Reply, Error> {
+) -> Result<OpenResponse, Error> {
     let url = question.url;
     let proxy = proxy::choose(uri, |name| std::env::var(name).ok());
     let proxy = proxy.map_err(|cause| Error::proxy(url, cause))?;
@@ -141,20 +159,20 @@ async fn fetch_once(
             request = request.header(PROXY_AUTHORIZATION, authorization);
         }
     }
-    let answering = async {
-        let (response, _driver) = connect::send(stream, request, question.body.clone()).await?;
-        collect(response, question.max_size).await
-    };
-    let reply = answering.await.map_err(|cause| Error::Unreachable {
+    let answering = connect::send(stream, request, question.body.clone());
+    let (response, driver) = answering.await.map_err(|cause| Error::Unreachable {
         url: url.to_owned(),
         cause,
     })?;
-    match (forwarder, reply.status) {
+    match (forwarder, response.status()) {
         (Some(proxy), status @ StatusCode::PROXY_AUTHENTICATION_REQUIRED) => {
             let variable = proxy.variable;
             Err(Error::proxy(url, ProxyError::Refused { variable, status }))
         }
-        _ => Ok(reply),
+        _ => Ok(OpenResponse {
+            response,
+            _driver: driver,
+        }),
     }
 }
 

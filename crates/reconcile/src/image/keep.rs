@@ -14,7 +14,7 @@ use incus::image::{self, Remote};
 use super::locks::InUse;
 use super::mark::{self, Mark};
 use super::permits::{LockMode, PullPermit};
-use super::{all, check_oci, exact_name, login, no_image, shipped};
+use super::{all, check_oci, disk, exact_name, login, no_image, shipped};
 use crate::cluster::Cluster;
 use crate::context::deadline::Deadline;
 use crate::error::{Error, ImageError};
@@ -84,6 +84,9 @@ pub(crate) async fn ensure(
             && let Some(fingerprint) = shipped::ensure(cluster, image, None).await?
         {
             found = find(cluster, image, &fingerprint).await?;
+        }
+        if let Some(found) = &found {
+            disk::mark_declared(cluster, found).await?;
         }
         return found.as_ref().map(InUse::unguarded).ok_or_else(|| {
             Error::Image(ImageError::ImageGone {

@@ -35,8 +35,11 @@ impl Mark {
         serde_json::from_str(image.properties.get(PROPERTY)?).ok()
     }
 
-    /// Returns the digest by which specs refer to this image. `None` if homelab has not pulled the image.
+    /// Returns the digest by which specs refer to this image. `None` if homelab has neither pulled nor imported it.
     pub(super) fn digest_on(image: &incus::image::Image) -> Option<String> {
+        if super::disk::was_declared(image) {
+            return Some(image.fingerprint.clone());
+        }
         let marked = Self::on(image)?.digest;
         Some(oci_digest(image).map_or(marked, str::to_owned))
     }

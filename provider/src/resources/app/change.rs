@@ -17,6 +17,7 @@ use tfplugin::{
     Value,
 };
 
+use super::disk_image;
 use super::private::Private;
 use super::takeover::Changes;
 use crate::resources::deposed::Deposed;
@@ -49,9 +50,14 @@ pub(super) async fn create(
         Ok(wanted) => wanted,
         Err(diagnostics) => return fail(diagnostics),
     };
+    let context = Context::new(cluster, &ends);
+    let _import = match disk_image::import(&context, &name, &request.config, &Value::Null).await {
+        Ok(import) => import,
+        Err(diagnostic) => return fail(diagnostic.into()),
+    };
     let mut state = request.planned;
     state.set_attr("owner", owner);
-    match changes.apply(&Context::new(cluster, &ends), wanted).await {
+    match changes.apply(&context, wanted).await {
         Ok(app) => outcome::succeeded(cluster, state, &app),
         // A concurrent apply has created the app with its own owner ID. That apply owns the app, so return no state.
         Err(failed) if matches!(failed.error, Error::Store(StoreError::Overtaken { .. })) => {
@@ -85,11 +91,16 @@ pub(super) async fn update(
         call,
         Timeouts::from(request.planned.attr("timeouts")).update,
     );
-    let applied = match wanted::for_update(&request) {
-        Ok(wanted) => changes.apply(&Context::new(cluster, &ends), wanted).await,
+    let wanted = match wanted::for_update(&request) {
+        Ok(wanted) => wanted,
         Err(diagnostics) => return unchanged(request.prior, request.private, diagnostics),
     };
-    match applied {
+    let context = Context::new(cluster, &ends);
+    let import = match disk_image::import(&context, &name, &request.config, &request.prior).await {
+        Ok(import) => import,
+        Err(diagnostic) => return unchanged(request.prior, request.private, diagnostic.into()),
+    };
+    let mut applied = match changes.apply(&context, wanted).await {
         Ok(app) => outcome::succeeded(cluster, request.planned, &app),
         // Keep the old state, so that the next plan shows the change again.
         Err(failed) => {
@@ -105,7 +116,9 @@ pub(super) async fn update(
             }
             unchanged(request.prior, request.private, diagnostics)
         }
-    }
+    };
+    applied.diagnostics.extend(import.warning);
+    applied
 }
 
 /// Returns how to restore the data after a failed upgrade. The rollback has only started the old workload again.

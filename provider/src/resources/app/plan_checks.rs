@@ -96,7 +96,12 @@ pub(super) async fn check(
             .concat(),
         )
     });
-    finished.chain(new_paths).chain(home).flatten().collect()
+    finished
+        .chain(new_paths)
+        .chain(home)
+        .flatten()
+        .chain(super::disk_image::check_plan(config, prior))
+        .collect()
 }
 
 async fn features(cluster: &Cluster, spec: &AppSpec) -> Option<Diagnostics> {

@@ -105,10 +105,10 @@ fn image() -> Attribute {
              An app with volumes, or in a stack with volumes, needs `snapshot_before_upgrade` for `auto`.",
         ),
         Attribute::string("min_age").optional().describe("How long the agent must have seen the same new image before it rolls it out, such as `72h`; `track = \"auto\"` only."),
-    ])
+    ].into_iter().chain(super::disk_image::attributes()))
     .optional()
     .describe(
-        "The image of the workloads, in your cluster or on a `server`. Set exactly one of `reference`, `alias` and `fingerprint`. Required, \
+        "The image of the workloads. Set exactly one of `reference`, `alias`, `fingerprint`, `url` and `file`. Required, \
          except for type `agent`: the image of the agent ships with the provider.",
     )
 }

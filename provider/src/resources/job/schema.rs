@@ -44,7 +44,7 @@ pub(super) fn schema() -> Schema {
 fn of_container(attribute: Attribute) -> Option<Attribute> {
     let (without, description): (&[&str], _) = match attribute.name.as_str() {
         "image" => (
-            &["track", "min_age", "fingerprint"],
+            &["track", "min_age", "fingerprint", "url", "file", "checksum"],
             "The OCI image of the container. Set exactly one of `image` and `exec`. The job keeps its `image_digest` until you \
              name another image.",
         ),

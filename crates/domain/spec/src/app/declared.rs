@@ -21,6 +21,7 @@ pub use stack::is_host_name;
 mod check;
 mod check_address;
 mod devices_everywhere;
+mod disk_image;
 mod exclusive;
 pub mod file;
 pub mod health;
@@ -140,6 +141,9 @@ pub struct DeclaredImage {
     pub protocol: Given<String>,
     pub alias: Given<String>,
     pub fingerprint: Given<String>,
+    pub file: Given<String>,
+    pub url: Given<String>,
+    pub checksum: Given<String>,
     pub track: Given<String>,
     pub min_age: Given<String>,
 }
@@ -248,6 +252,7 @@ impl Declared {
         let workload =
             workload.map(|one| type_specific::default_agent_profiles(one, image.as_ref()));
         image::check_kind(image.as_ref(), workload.as_ref(), &mut issues);
+        disk_image::check_kind(self, &mut issues);
         process::check_image(self, image.as_ref(), &mut issues);
         let health = health::read(&self.health, r#type, &mut issues);
         check_address::check_one_workload(self, r#type, replicas, &mut issues);

@@ -1,6 +1,6 @@
 //! Validates `image`. The digest is resolved later.
 
-use super::DeclaredImage;
+use super::{DeclaredImage, disk_image};
 use crate::app::{AppType, Kind, Template, agent};
 use crate::image::{Image, ImageReference, ImageServer, OciName, Protocol};
 use crate::value::given::Given;
@@ -22,6 +22,9 @@ pub(super) fn read(
             return None;
         }
     };
+    if image.is_disk()? {
+        return Some(disk_image::read(image, issues)?.checksum.image());
+    }
     if image.reference.is_set() {
         return read_docker_reference(image, issues);
     }
@@ -183,7 +186,7 @@ fn read_reference(image: &DeclaredImage, issues: &mut Vec<Issue>) -> Option<Imag
                 "Set exactly one of `alias` and `fingerprint`",
                 format!(
                     "{seen}. For an OCI image, set `reference` instead. A job needs such an image. For another image, \
-                     set `alias` to its name or `fingerprint` to its hash."
+                     set `alias` to its name or `fingerprint` to its hash. For a disk image, set `url` or `file`."
                 ),
             ));
             None

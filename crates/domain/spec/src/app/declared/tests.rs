@@ -8,6 +8,7 @@ use crate::value::issue::Step;
 mod attributes;
 mod check_address;
 mod container;
+mod disk_images;
 mod images;
 mod networking;
 mod shares;

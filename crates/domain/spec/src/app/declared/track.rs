@@ -65,7 +65,9 @@ fn check_can_move(given: &DeclaredImage, image: Option<&Image>) -> Option<Issue>
     let has_digest = |name: &str| {
         OciName::parse(name).is_some_and(|name| matches!(name.version, Version::Digest(_)))
     };
-    let seen = if given.reference.is_set() {
+    let seen = if given.checksum.known().is_some() {
+        Some("the image is named by its `checksum`")
+    } else if given.reference.is_set() {
         has_digest(image?.reference.as_str()).then_some("the reference holds a digest")
     } else if given
         .protocol

@@ -31,13 +31,31 @@ impl Lab {
 
     /// Starts a DHCP server without leases in the operator's namespace.
     pub fn dhcp_server(&self) -> Result<Lan> {
+        self.dhcp_server_with("")
+    }
+
+    /// Puts the card of each member into the bridge `br0`, which takes over the member's address.
+    pub(crate) fn bridge_uplinks(&self) -> Result<()> {
+        for member in self.members() {
+            let script = format!("ip link add br0 up address $(cat /sys/class/net/eth0/address) type bridge; ip address flush dev eth0
+                 ip link set eth0 master br0; ip address add {}/24 dev br0", member.place().address);
+            process::run(&mut tool(
+                "ip",
+                &["netns", "exec", member.namespace(), "sh", "-ec", &script],
+            ))?;
+        }
+        Ok(())
+    }
+
+    /// Like [`Lab::dhcp_server`], with further lines for `udhcpd.conf`.
+    pub(crate) fn dhcp_server_with(&self, more: &str) -> Result<Lan> {
         let place = self.operators_place()?;
         fs::create_dir_all(&place.directory)?;
         let folder = place.directory.display();
         // The DHCP client of an OCI container refuses a lease without a router.
         let config = format!(
             "start 10.99.0.100\nend 10.99.0.199\ninterface eth0\nlease_file {folder}/leases\npidfile {folder}/pid\n\
-             opt subnet 255.255.255.0\nopt router 10.99.0.1\nopt dns 10.99.0.1\nopt lease 3600\n"
+             opt subnet 255.255.255.0\nopt router 10.99.0.1\nopt dns 10.99.0.1\nopt lease 3600\n{more}"
         );
         let file = place.directory.join("udhcpd.conf");
         fs::write(&file, config)?;

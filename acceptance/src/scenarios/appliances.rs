@@ -1,5 +1,7 @@
 //! Tests virtual machines without incus-agent as their publishers ship them: from a disk image, and on the LAN.
 
+mod lan;
+
 use anyhow::{Context as _, Result, ensure};
 
 use crate::lab::{Disks, Lab, NETWORK};
@@ -29,6 +31,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         tier: Tier::Scenarios,
         run: refuses,
     },
+    lan::SCENARIO,
 ];
 
 const APP: &str = "homelab_app.box";

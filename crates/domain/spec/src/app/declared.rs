@@ -279,6 +279,7 @@ impl Declared {
         let protection = protection::read(self, replicas, &mut issues);
         let devices_everywhere = devices_everywhere::read(self, &mut issues);
         let networking = networking::read(self, &mut issues);
+        let health = health.map(|health| lan::with_check_address(health, networking.as_ref()));
         networking::check(self, r#type, replicas, image.as_ref(), &mut issues);
         let agent_settings = self.agent_settings.read(&mut issues);
         let spec = || {

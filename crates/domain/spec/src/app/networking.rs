@@ -55,6 +55,10 @@ pub struct Lan {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub address: Option<Ipv4Net>,
+    /// Whether a virtual machine takes `address` by itself, from its own settings or from a reservation in the router. A
+    /// change of the address then starts no new generation.
+    #[serde(skip_serializing_if = "core::ops::Not::not")]
+    pub is_set_by_guest: bool,
     /// The router for a static address.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub gateway: Option<Ipv4Addr>,
@@ -107,6 +111,12 @@ impl Networking {
         self.lan.as_ref().is_some_and(|lan| lan.address.is_none())
     }
 
+    /// Returns the declared address of a virtual machine on the LAN. Incus knows it only through incus-agent.
+    pub fn guest_address(&self) -> Option<Ipv4Addr> {
+        let lan = self.lan.as_ref().filter(|lan| lan.is_set_by_guest)?;
+        Some(lan.address?.addr())
+    }
+
     pub fn aliases_on(&self, network: &str) -> impl Iterator<Item = &String> {
         self.private_aliases.get(network).into_iter().flatten()
     }
@@ -117,6 +127,8 @@ impl Networking {
             private_networks: self.private_networks.clone(),
             private_aliases: BTreeMap::new(),
             lan: self.lan.clone().map(|lan| Lan {
+                address: lan.address.filter(|_| !lan.is_set_by_guest),
+                is_set_by_guest: false,
                 ports: Vec::new(),
                 ..lan
             }),

@@ -85,7 +85,8 @@ pub fn macvlan_warning(app: &str, uplinks: &Uplinks) -> Option<Issue> {
         format!("App {app} and its own machine can't reach each other over the LAN"),
         format!(
             "{machine} has no bridge on the LAN, so the app gets a macvlan card, which also doesn't work over Wi-Fi. The other apps of that \
-             machine and this one reach each other only through a stack or a private network. To lift the limit, put {} into a bridge.",
+             machine and this one reach each other only through a stack or a private network. If the app is a virtual \
+             machine, the agent there can't run its `http` or `tcp` check. To lift the limit, put {} into a bridge.",
             uplink.name
         ),
     ))

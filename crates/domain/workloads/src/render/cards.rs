@@ -101,6 +101,10 @@ fn lan(rendered: &mut Rendered, spec: &AppSpec, lan: &Lan, uplink: &Uplink) {
         ("parent", &uplink.name),
         ("hwaddr", &lan.mac_of(&spec.name).to_string()),
     ]);
+    if lan.is_set_by_guest {
+        rendered.devices.insert(LAN_DEVICE.to_owned(), card);
+        return;
+    }
     if spec.workload.kind == Kind::Container {
         card.extend(device([("name", LAN_INTERFACE)]));
     }

@@ -29,7 +29,10 @@ fn lan() -> Attribute {
         list("dns").describe("The name servers."),
     ];
     let attributes = [
-        text("address").describe("A static address with the size of the LAN, such as `192.168.1.53/24`. If unset, the app uses DHCP."),
+        text("address").describe(
+            "A static address with the size of the LAN, such as `192.168.1.53/24`. If unset, the app uses DHCP. A virtual machine \
+             must take this address by itself, for example from a reservation in your router. Its checks and `endpoints` use it.",
+        ),
         text("gateway").describe("The address of the router, for a static address."),
         list("dns").describe("The name servers. By default, they come from DHCP, or the gateway is the only one."),
         Attribute::single("network", network).optional().describe(

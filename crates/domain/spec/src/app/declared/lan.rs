@@ -6,7 +6,8 @@ use std::net::{IpAddr, Ipv4Addr};
 use ipnet::{Ipv4Net, Ipv6Net};
 
 use super::health::attribute_path;
-use crate::app::networking::Lan;
+use crate::app::Health;
+use crate::app::networking::{Lan, Networking};
 use crate::service::{MAX_PORTS, Port};
 use crate::value::given::Given;
 use crate::value::issue::Issue;
@@ -34,7 +35,8 @@ pub struct DeclaredLanNetwork {
     pub dns: Given<Vec<Given<String>>>,
 }
 
-pub(super) fn read(given: &DeclaredLan, issues: &mut Vec<Issue>) -> Option<Lan> {
+/// The guest of a virtual machine sets up its card itself, so it needs no gateway.
+pub(super) fn read(given: &DeclaredLan, is_vm: bool, issues: &mut Vec<Issue>) -> Option<Lan> {
     let network = given.network.optional(Some)?.cloned().unwrap_or_default();
     let mut reader = Reader(issues);
     let subnet = reader.one("network", &network.cidr, |text| {
@@ -63,22 +65,38 @@ pub(super) fn read(given: &DeclaredLan, issues: &mut Vec<Issue>) -> Option<Lan> 
     let ports = reader.list("ports", &given.ports, MAX_PORTS, port);
     match (address?, gateway?) {
         (None, Some(_)) => reader.refuse("address", "`gateway` and `network` need a static address. Set `address`, or remove them to use DHCP."),
-        (Some(_), None) => reader.refuse("gateway", "A static address needs a gateway. Set `gateway` to the address of your router."),
+        (Some(_), None) if !is_vm => reader.refuse("gateway", "A static address needs a gateway. Set `gateway` to the address of your router."),
         (Some(address), Some(gateway)) if gateway == address.addr() => reader.refuse("address", &format!("The gateway has the address {gateway}. Choose a free address of your LAN.")),
-(Some(address), Some(gateway)) if !address.contains(&gateway) => {
+        (Some(address), Some(gateway)) if !address.contains(&gateway) => {
             reader.refuse("gateway", &format!("The gateway is {gateway}. Expected an address of {}.", address.trunc()))
         }
         _ => {}
     }
     Some(Lan {
         address: address?,
-        gateway: gateway?,
-        dns: dns?,
+        is_set_by_guest: is_vm && address?.is_some(),
+        gateway: gateway?.filter(|_| !is_vm),
+        dns: if is_vm && address?.is_some() {
+            Vec::new()
+        } else {
+            dns?
+        },
         ipv6_address: ipv6_address?,
         mac: mac?,
         parent: parent?,
         ports: ports?,
     })
+}
+
+/// Sends the `http` or `tcp` check of a virtual machine to its `lan.address`, unless `health.address` is set.
+pub(super) fn with_check_address(health: Health, networking: Option<&Networking>) -> Health {
+    let on_lan = networking
+        .and_then(Networking::guest_address)
+        .filter(|_| health.check.port().is_some());
+    Health {
+        address: health.address.or(on_lan),
+        ..health
+    }
 }
 
 /// Its methods return `None` for an unknown or an invalid value.

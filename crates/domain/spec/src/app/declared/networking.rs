@@ -56,7 +56,9 @@ pub(super) fn read(declared: &Declared, issues: &mut Vec<Issue>) -> Option<Netwo
     let aliases = given
         .private_aliases
         .optional(|all| read_aliases(all, networks.as_ref(), issues));
-    let lan = given.lan.optional(|lan| lan::read(lan, issues));
+    let lan = given
+        .lan
+        .optional(|lan| lan::read(lan, declared.may_be_vm(), issues));
     let network_of = given.network_of.optional(|app| {
         issues.extend(name::issue(attribute("network_of"), "app", app));
         Some(app.clone())
@@ -194,9 +196,10 @@ pub(super) fn check(
         );
     }
     if let Some(lan) = given.lan.known() {
-        let is_static = lan.address.known().is_some()
+        let configures_card = lan.gateway.known().is_some()
             || lan.ipv6_address.known().is_some()
             || lan.dns.known().is_some();
+        let is_static = configures_card || lan.address.known().is_some();
         let is_taken = |name: &Given<String>| {
             name.known()
                 .is_some_and(|name| [LAN_INTERFACE, STACK_INTERFACE].contains(&name.as_str()))
@@ -214,7 +217,11 @@ pub(super) fn check(
                     "All ports of the app are open at its own address. Remove `service`, and list its ports in `lan.ports`.",
                 ),
                 (
-                    is_not_oci && is_static,
+                    declared.is_vm() && configures_card,
+                    "A virtual machine configures its own card, and `address` only says where it answers. Remove `gateway`, `dns` and `ipv6_address`.",
+                ),
+                (
+                    is_not_oci && is_static && !declared.may_be_vm(),
                     "A system image configures its own cards. Write `lan = {}`, and reserve an address for `lan_mac` in your router.",
                 ),
                 (

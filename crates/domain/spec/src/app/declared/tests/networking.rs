@@ -155,3 +155,28 @@ fn only_a_change_of_the_cards_starts_a_new_generation() {
     app.networking.private_networks = list(&["web"]);
     assert_refused(&app, "not on the private network \"iot\"");
 }
+
+#[test]
+fn a_virtual_machine_only_names_its_address() {
+    let machine = |change: Change<DeclaredLan>| Declared {
+        image: valid_app().image,
+        workload: oci_as("vm").workload,
+        ..on_lan(change)
+    };
+    assert_refused(&machine(|_| {}), "Remove `gateway`");
+    let named = machine(|lan| lan.gateway = Given::Absent)
+        .spec()
+        .expect("a spec");
+    assert_eq!(
+        named.networking.guest_address(),
+        Some([192, 168, 1, 53].into())
+    );
+    let unnamed = machine(|lan| *lan = DeclaredLan::default())
+        .spec()
+        .expect("a spec");
+    assert_eq!(named.hash(), unnamed.hash());
+    assert_eq!(
+        serde_json::to_string(&unnamed.networking).expect("a document"),
+        r#"{"lan":{}}"#
+    );
+}

@@ -18,6 +18,7 @@ use domain_spec::app::AppSpec;
 use domain_spec::image::Protocol;
 use domain_spec::value::issue::{Issue, Step};
 use domain_workloads::adoption;
+use domain_workloads::preflight::root_disk::START_AGAIN;
 use reconcile::error::{Error, ImageError, RolloutError, StoreError};
 use tfplugin::{Diagnostic, Diagnostics, Path};
 
@@ -84,6 +85,9 @@ pub(crate) fn app(doing: &str, name: &str, error: &Error) -> Diagnostic {
     let summary = match error {
         Error::Rollout(RolloutError::RolloutFailed { failure, .. }) if failure.record.is_reload => {
             format!("The reload of app {name} failed")
+        }
+        Error::Rollout(RolloutError::RolloutFailed { failure, .. }) if failure.record.is_edit => {
+            format!("The change of app {name} failed")
         }
         Error::Rollout(RolloutError::RolloutFailed { failure, .. }) if failure.kept => {
             format!("App {name} was started again and is not healthy")
@@ -227,6 +231,15 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
             "The provider has put the previous files back into {}. `homelabctl logs {name}` shows what the program said. \
              Correct the file or its `reload` and apply again, or undo your change.",
             failure.candidate
+        ),
+        Error::Rollout(RolloutError::RolloutFailed { failure, .. }) if failure.record.is_edit => format!(
+            "{} has its previous settings again, and its data has stayed. Correct the change and apply again, or undo it. \
+             If the change has damaged the data, `homelabctl snapshots {name}` lists the snapshot from before it.",
+            failure.candidate
+        ),
+        Error::Rollout(RolloutError::RolloutFailed { failure, .. }) if failure.has_root_disk => format!(
+            "The root disk stays, and the next apply uses it again. `homelabctl logs {name}` shows the console, and \
+             `homelabctl snapshots {name}` lists what you can restore. {START_AGAIN}"
         ),
         Error::Rollout(RolloutError::RolloutFailed { failure, .. }) if failure.kept => format!(
             "The provider kept the unhealthy workload, because nothing else runs this replica. `incus start {0}` and `incus \

@@ -19,6 +19,7 @@ pub(crate) enum Rule {
     UndeclaredVolume,
     LostVolume,
     RenamedVolume,
+    UndeclaredRootDisk,
     Lockout,
     UnknownSetting,
 }
@@ -30,6 +31,7 @@ impl Rule {
             Rule::UndeclaredVolume => "a VOLUME that the app doesn't keep",
             Rule::LostVolume => "to create a lost volume empty",
             Rule::RenamedVolume => "to exchange a volume for another one",
+            Rule::UndeclaredRootDisk => "a machine without `root_disk`",
             Rule::Lockout => "to remove a member that runs IncusOS",
             Rule::UnknownSetting => "an unknown setting",
         };

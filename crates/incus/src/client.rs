@@ -230,6 +230,23 @@ impl Client {
             .1)
     }
 
+    /// Sends `to` with the response to `from` as its body. The size doesn't matter, because the client stores nothing.
+    pub async fn pipe<S, T>(&self, from: &Request<S>, to: &Request<T>) -> Result<T, Error> {
+        let (endpoint, (link, body)) = self
+            .upgrade(from.doing(), |link| async move {
+                Ok((link, link.download(from).await?))
+            })
+            .await?;
+        match link.upload(to, body).await {
+            Ok(reply) => (to.read)(&reply).map_err(|unusable| unusable.at(&endpoint, to.doing())),
+            Err(cause) => Err(Error::Interrupted {
+                doing: to.doing().to_owned(),
+                endpoint,
+                cause,
+            }),
+        }
+    }
+
     /// Opens a connection with another protocol, with failover.
     async fn upgrade<'a, T, F>(
         &'a self,

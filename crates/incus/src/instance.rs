@@ -13,10 +13,12 @@ use crate::lenient::{Devices, KeysOf};
 use crate::operation::Operation;
 use crate::request::{Request, path};
 
+pub mod backup;
 mod etag;
+pub mod snapshot;
 mod state;
 
-pub use etag::{InstanceWithEtag, get_with_etag, remove_devices};
+pub use etag::{InstanceWithEtag, get_with_etag, remove_devices, update};
 pub use state::{Address, Counters, DiskState, InstanceState, InterfaceState};
 
 /// A container or virtual machine.
@@ -63,6 +65,16 @@ pub enum Source {
     Fingerprint(String),
     /// The local image with this alias.
     Alias(String),
+    /// Another instance with its snapshots, or one snapshot. On the same member, the copy also gets each config key and
+    /// device of the source that the request doesn't name.
+    Copy {
+        /// `INSTANCE` or `INSTANCE/SNAPSHOT`.
+        name: String,
+        /// Incus needs it for a copy to another member.
+        architecture: String,
+        /// Whether to update an existing copy, which keeps its settings.
+        refresh: bool,
+    },
 }
 
 /// The body of a request that creates an instance. `Debug` omits the config values, which may be secrets.
@@ -317,6 +329,9 @@ impl InstancePost {
                 json!({ "type": "image", "fingerprint": fingerprint })
             }
             Source::Alias(alias) => json!({ "type": "image", "alias": alias }),
+            Source::Copy { name, refresh, .. } => {
+                json!({ "type": "copy", "source": name, "refresh": refresh })
+            }
         };
         let kind = match self.r#type.as_str() {
             "" => "container",
@@ -331,6 +346,9 @@ impl InstancePost {
             "devices": self.devices,
             "start": self.start,
         });
+        if let Source::Copy { architecture, .. } = &self.source {
+            body["architecture"] = json!(architecture);
+        }
         if self.ephemeral {
             body["ephemeral"] = json!(true);
         }

@@ -11,6 +11,7 @@ use crate::lenient::{null_as_empty, texts};
 use crate::request::{Request, path};
 
 pub mod copy;
+pub mod root;
 pub mod volume;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]

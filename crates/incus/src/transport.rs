@@ -2,6 +2,7 @@
 //! A failure reports whether the server may have received the request, so that the client can decide on a retry.
 
 mod connect;
+mod pipe;
 mod sftp;
 mod websocket;
 

@@ -26,6 +26,7 @@ pub mod private_network;
 pub mod protection;
 pub mod reboot;
 pub mod recovery;
+mod root_disk;
 pub mod service;
 pub mod shutdown;
 pub mod stack;

@@ -196,7 +196,7 @@ pub(crate) async fn volumes_and_others(
     Ok((found.remove(app).unwrap_or_default(), others))
 }
 
-/// The custom volumes of the project, each with its pool. Omits those that a failover has superseded.
+/// The custom volumes and kept root disks of the project, each with its pool. Omits those that a failover has superseded.
 pub(crate) async fn custom_volumes(
     cluster: &Cluster,
 ) -> Result<Vec<(String, volume::Volume)>, Error> {
@@ -209,11 +209,14 @@ pub(crate) async fn all_custom_volumes(
     let mut all = Vec::new();
     for pool in cluster.client.send(storage::pools()).await? {
         let list = volume::list_of(&cluster.project, &pool.name);
-        let volumes = match cluster.client.send(list).await {
+        let mut volumes = match cluster.client.send(list).await {
             // Treat a missing pool as empty. If an app needs that pool, the app's preflight check reports the error.
             Err(error) if error.is_not_found() => Vec::new(),
             other => other?,
         };
+        if cluster.reads.root_disks.is_seen() {
+            volumes.extend(crate::root_disk::list(cluster, &pool.name).await?);
+        }
         all.extend(
             volumes
                 .into_iter()
@@ -286,6 +289,7 @@ pub(crate) fn app_volume(pool: &str, volume: volume::Volume) -> Option<(String, 
         size: key("size").and_then(|text| size::parse_size(text)),
         owner: crate::app::volume::last_owner_and_mode(&volume.config).0,
         is_new: key(key::NEW).is_some_and(|text| !text.is_empty()),
+        is_detached: volume.used_by.is_empty(),
         volume: of,
         pool: pool.to_owned(),
         member: Some(volume.location).filter(|location| !location.is_empty() && location != "none"),

@@ -63,7 +63,9 @@ async fn list_fleet(cluster: &Cluster) -> Result<Fleet, Error> {
     match cluster.client.send(list).await {
         Ok(profiles) => {
             let profiles = profiles.iter().map(|one| (one.name.as_str(), &one.config));
-            Ok(read::fleet(&cluster.fleet_project, profiles, RFC_3339))
+            let fleet = read::fleet(&cluster.fleet_project, profiles, RFC_3339);
+            cluster.reads.root_disks.note_fleet(&fleet);
+            Ok(fleet)
         }
         Err(error) if error.is_not_found() => Ok(Fleet::default()),
         Err(error) => Err(error.into()),

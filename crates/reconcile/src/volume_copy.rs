@@ -1,7 +1,11 @@
 //! Takes, copies, clones and deletes the snapshots of custom volumes, and changes the roles of volumes.
+//! A volume that is a kept root disk needs other requests, which `root_disk` sends.
+
+mod snapshot;
 
 use domain_fleet::moves::round::Round;
 use domain_fleet::moves::volumes::Rename;
+use domain_fleet::root_disk::carrier::is_root_disk;
 use domain_fleet::volume_config::{SIZE, size_of_copy};
 use domain_fleet::volume_copy::{Role, StoredVolume, VolumeCopy};
 use futures_util::future::try_join_all;
@@ -14,6 +18,9 @@ use crate::app::volume::{Location, configure};
 use crate::cluster::Cluster;
 use crate::context::fence::Fence;
 use crate::error::Error;
+use crate::root_disk;
+
+pub(crate) use snapshot::{delete_snapshot, snapshots, take_snapshot};
 
 /// On a `dir` pool, a refresh reads the live volume with rsync. It fails if the app deletes a file meanwhile.
 /// On ZFS, it fails if a backup or an upgrade takes a snapshot meanwhile.
@@ -39,11 +46,15 @@ pub(crate) fn location(volume: &StoredVolume) -> Location<'_> {
 /// Takes the snapshots of a move's next round, and refreshes the copies. The snapshots of several volumes show the
 /// same moment only if the caller has stopped the workloads.
 pub(crate) async fn run_round(fence: &Fence<'_>, round: &Round<'_>) -> Result<(), Error> {
-    let (project, set) = (&fence.cluster().project, round.set);
+    let set = round.set;
     let copy_one = |index: usize| async move {
         let source = &set.volumes[index];
-        let snapshot = copy::snapshot(project, &source.pool, &source.name, &round.snapshot);
-        fence.finish(snapshot.target(&set.from)).await?;
+        let at = Location {
+            pool: &source.pool,
+            name: &source.name,
+            member: Some(&set.from),
+        };
+        take_snapshot(fence, at, &round.snapshot).await?;
         refresh(fence, set, round.role, index).await
     };
     try_join_all((0..set.volumes.len()).map(copy_one))
@@ -112,6 +123,9 @@ async fn copy_with_live_config(
     from: CopySource<'_>,
 ) -> Result<(), Error> {
     let (cluster, source) = (fence.cluster(), &job.volumes[index]);
+    if is_root_disk(&source.name) {
+        return Box::pin(root_disk::copy(fence, job, (role, index), from)).await;
+    }
     let live = cluster
         .client
         .send(volume::get(&cluster.project, &source.pool, &source.name).target(&job.from))
@@ -153,6 +167,9 @@ pub(crate) async fn clone_to(
     let Cluster {
         client, project, ..
     } = fence.cluster();
+    if is_root_disk(&holder.name) {
+        return Box::pin(root_disk::clone(fence, location(holder), snapshot, &new)).await;
+    }
     let mut name = holder.name.clone();
     if let Some(snapshot) = snapshot {
         // The files have the owners of that time.
@@ -197,34 +214,6 @@ pub(crate) async fn resize_copy(
     .await
 }
 
-/// Lists the names of a volume's snapshots, oldest first.
-pub(crate) async fn snapshots(cluster: &Cluster, at: Location<'_>) -> Result<Vec<String>, Error> {
-    Ok(cluster
-        .client
-        .send(at.aim(copy::snapshots(&cluster.project, at.pool, at.name)))
-        .await?)
-}
-
-/// Deletes a snapshot. Treats 404 as success.
-pub(crate) async fn delete_snapshot(
-    fence: &Fence<'_>,
-    at: Location<'_>,
-    snapshot: &str,
-) -> Result<(), Error> {
-    match fence
-        .finish(at.aim(copy::delete_snapshot(
-            &fence.cluster().project,
-            at.pool,
-            at.name,
-            snapshot,
-        )))
-        .await
-    {
-        Err(Error::Incus(error)) if error.is_not_found() => Ok(()),
-        result => result.map(drop),
-    }
-}
-
 /// Creates an empty volume.
 pub(crate) async fn create(fence: &Fence<'_>, new: &StoredVolume) -> Result<(), Error> {
     let request =
@@ -249,6 +238,9 @@ pub(crate) async fn rename(
             client, project, ..
         },
     ) = (location(volume), fence.cluster());
+    if is_root_disk(at.name) {
+        return Box::pin(root_disk::rename(fence, at, keys, name)).await;
+    }
     let seen = client
         .send(at.aim(volume::get_with_etag(project, at.pool, at.name)))
         .await?;

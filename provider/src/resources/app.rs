@@ -19,6 +19,7 @@ mod private;
 mod reachability;
 mod refresh;
 mod refusals;
+mod root_disk;
 pub(super) mod schema;
 mod service;
 mod state;

@@ -178,6 +178,7 @@ pub(super) fn app(run: Conformance) -> Conformance {
         .hint(name, "secrets_wo_version", [1_u64, 2])
         .hint(name, "placement.group", ["default", "fast"])
         .hint(name, "live_migration", [Value::Null, false.into()])
+        .hint(name, "root_disk", [Value::Null])
         .hint(name, "health.check", checks)
         .hint(name, "health.min_healthy_time", ["10s", "0.5m", "30s"])
         .hint(name, "health.healthy_deadline", ["5m", "300s"])

@@ -25,6 +25,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::health::Conditions;
 use crate::observation::network::ServiceState;
+use crate::root_disk::kept::KeptWorkload;
 
 pub use classify::place;
 pub use dispute::Dispute;
@@ -184,6 +185,9 @@ pub struct ObservedVolume {
     /// Whether the volume is still marked as new, because no workload has started with it.
     #[serde(skip)]
     pub is_new: bool,
+    /// Whether no instance uses the volume.
+    #[serde(skip)]
+    pub is_detached: bool,
 }
 
 /// A workload's state, derived from its power state and its member's status.
@@ -238,7 +242,10 @@ pub struct Observation {
     pub workloads: Vec<Workload>,
     #[serde(default)]
     pub volumes: Vec<ObservedVolume>,
-    /// The workloads that have Incus's delete protection.
+    /// The workloads that keep their root disk, by instance name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub kept: BTreeMap<String, KeptWorkload>,
+    /// The other workloads that have Incus's delete protection.
     #[serde(skip)]
     pub protected: BTreeSet<String>,
     /// The member from which Incus has evacuated a workload, by workload.

@@ -1,20 +1,25 @@
 //! Finds the workloads that may keep data on their root disk: exclusive virtual machines and system containers.
 //!
 //! Each generation begins with the image, so whatever replaces such a workload must say so first. The users of OCI images
-//! and of stateless apps expect that.
+//! and of stateless apps expect that. A kept root disk outlives its workload in a [`carrier`].
+
+pub mod carrier;
+pub mod kept;
 
 use domain_spec::app::{AppSpec, AppType};
 
 use crate::observation::{Observation, Workload};
 use crate::store::Fleet;
 
-/// Returns the workloads whose root disk may have data. `spec` is the published one.
+/// Returns the workloads whose root disk may have data, and is not kept. `spec` is the published one.
 pub fn holders<'a>(spec: &'a AppSpec, seen: &'a Observation) -> impl Iterator<Item = &'a Workload> {
     let may_have_data = move |one: &&Workload| {
         if one.status.is_reachable() {
-            one.ever_started && !seen.from_oci_image.contains(&one.name)
+            one.ever_started
+                && !seen.from_oci_image.contains(&one.name)
+                && !seen.kept.contains_key(&one.name)
         } else {
-            !spec.image.is_oci()
+            !spec.image.is_oci() && !spec.keeps_root_disk()
         }
     };
     let workloads = seen.workloads.iter();

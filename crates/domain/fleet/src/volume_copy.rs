@@ -8,6 +8,7 @@
 use domain_spec::app::{KEY_PREFIX, key};
 use serde::{Deserialize, Serialize};
 
+use crate::root_disk::carrier;
 use crate::volume_config::{Config, SIZE, size_of_copy};
 
 /// The config key with a volume's [`Role`].
@@ -35,7 +36,7 @@ pub const ACTIVATED_BY: &str = "user.homelab.activated-by";
 /// The beginning of the names of a move's snapshots.
 const SNAPSHOT_PREFIX: &str = "homelab-copy-";
 
-/// A custom volume, as Incus lists it.
+/// A custom volume as Incus lists it, or a kept root disk.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct StoredVolume {
     pub pool: String,
@@ -75,10 +76,14 @@ impl StoredVolume {
 
     /// Returns the command with which a user deletes the volume, in backticks.
     pub fn delete_command(&self) -> String {
-        let mut command = format!("`incus storage volume delete {} {}", self.pool, self.name);
-        if !self.member.is_empty() {
-            command += &format!(" --target {}", self.member);
-        }
+        let Self {
+            pool, name, member, ..
+        } = self;
+        let mut command = match self.config.get(carrier::INSTANCE) {
+            Some(instance) => format!("`incus delete {instance}"),
+            None if member.is_empty() => format!("`incus storage volume delete {pool} {name}"),
+            None => format!("`incus storage volume delete {pool} {name} --target {member}"),
+        };
         if let Some(project) = self
             .config
             .get(key::PROJECT)
@@ -105,7 +110,8 @@ impl Role {
             .strip_prefix("homelab.")?
             .strip_prefix(self.as_str())?
             .strip_prefix('.')?;
-        rest.split_once('.')
+        rest.trim_end_matches(carrier::SUFFIX)
+            .split_once('.')
             .filter(|(_, index)| volume.config.contains_key(ROLE) && index.parse::<usize>().is_ok())
             .map(|(id, _)| id)
     }
@@ -173,7 +179,12 @@ fn is_only_for_live(name: &str) -> bool {
 impl VolumeCopy {
     /// Returns the name of the copy, the clone or the rescue volume that belongs to `volumes[index]`.
     pub fn name(&self, role: Role, index: usize) -> String {
-        format!("{}{index}", Self::prefix(role, &self.id))
+        let is_disk = self
+            .volumes
+            .get(index)
+            .is_some_and(|source| carrier::is_root_disk(&source.name));
+        let suffix = if is_disk { carrier::SUFFIX } else { "" };
+        format!("{}{index}{suffix}", Self::prefix(role, &self.id))
     }
 
     /// Returns the same copy in the other direction.
@@ -205,6 +216,18 @@ impl VolumeCopy {
         }
         live.extend(self.role_keys(role, source));
         live
+    }
+
+    /// Returns the copy or the clone of `volumes[index]` on the member `to`. `live` is the config of its source.
+    pub fn new_volume(&self, role: Role, index: usize, live: Config) -> StoredVolume {
+        let source = &self.volumes[index];
+        StoredVolume {
+            pool: source.pool.clone(),
+            name: self.name(role, index),
+            member: self.to.clone(),
+            config: self.config(role, source, live),
+            ..StoredVolume::default()
+        }
     }
 
     /// Returns the change of keys that turns a live volume into a rescue volume. An empty value removes a key.

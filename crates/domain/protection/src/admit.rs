@@ -17,6 +17,7 @@ use domain_spec::protection::declared::{MIN_INTERVAL, at};
 use domain_spec::protection::{Protection, Standby};
 use domain_spec::stack::StackSpec;
 use domain_spec::value::issue::{Issue, attribute};
+use domain_workloads::unpack::declared_root_pool;
 
 /// A majority must remain when one member fails.
 const MIN_MEMBERS: usize = 3;
@@ -77,7 +78,7 @@ pub fn check_app(
     };
     let unit = Unit::of(spec);
     let mut issues = Vec::new();
-    if !spec.volumes.is_empty() {
+    if spec.has_data() {
         let apps = [others, &[spec]].concat();
         let path = stack.map_or_else(|| at("standby", "every"), |_| attribute("volumes"));
         issues.extend(
@@ -171,23 +172,30 @@ pub fn published_apps<'a>(stack: &'a str, fleet: &'a Fleet) -> Vec<&'a AppSpec> 
 }
 
 /// Returns the pool of each volume.
-fn pools<'a>(stack: Option<&'a StackSpec>, apps: &[&'a AppSpec], facts: &'a Facts) -> Vec<&'a str> {
+fn pools(stack: Option<&StackSpec>, apps: &[&AppSpec], facts: &Facts) -> Vec<String> {
     let shared = stack.into_iter().flat_map(|stack| stack.volumes.values());
     let own = apps.iter().flat_map(|app| app.volumes.values());
+    let kept = apps.iter().filter(|app| app.keeps_root_disk());
     shared
-        .map(|volume| &volume.pool)
-        .chain(own.map(|volume| &volume.pool))
-        .map(|pool| pool.as_deref().unwrap_or(&facts.storage_pool))
+        .map(|volume| volume.pool.clone())
+        .chain(own.map(|volume| volume.pool.clone()))
+        .chain(kept.map(|app| declared_root_pool(app, facts)))
+        .map(|pool| pool.unwrap_or_else(|| facts.storage_pool.clone()))
         .collect()
 }
 
 /// Refuses an interval below a minute if each copy freezes the workloads.
-fn check_interval(unit: &Unit, standby: &Standby, pools: &[&str], facts: &Facts) -> Option<Issue> {
+fn check_interval(
+    unit: &Unit,
+    standby: &Standby,
+    pools: &[String],
+    facts: &Facts,
+) -> Option<Issue> {
     let reason = match pools {
         _ if standby.every() >= MIN_INTERVAL => return None,
         [] => return None,
         [pool] => {
-            let driver = &facts.pools.get(*pool)?.driver;
+            let driver = &facts.pools.get(pool)?.driver;
             (!is_copy_on_write(driver))
                 .then(|| format!("its pool {pool} has the driver {driver}"))?
         }

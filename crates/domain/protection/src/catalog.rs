@@ -225,7 +225,7 @@ impl Catalog {
         let has_volumes = self
             .site
             .specs()
-            .any(|(spec, _)| spec.name == app && !spec.volumes.is_empty());
+            .any(|(spec, _)| spec.name == app && spec.has_data());
         (self.from.is_some()
             && self.site.apps.len() > 1
             && has_volumes

@@ -7,12 +7,14 @@ use domain_fleet::data::point::{Point, PointKind};
 use domain_fleet::data::survivors::{Creator, check_may_create};
 use domain_fleet::report::Finding;
 use domain_fleet::report::object::Object;
+use domain_fleet::root_disk::carrier::is_root_disk;
 use domain_fleet::site::volumes::DeclaredVolume;
 use domain_fleet::store::Fleet;
 use domain_fleet::unit::Unit;
 use domain_fleet::volume_copy::{DATA_ID, Source, StoredVolume};
+use domain_spec::app::root_disk::ROOT_DISK;
 use domain_spec::app::{AppSpec, Replicas, key};
-use domain_spec::value::issue::{Issue, element};
+use domain_spec::value::issue::{Issue, attribute, element};
 use domain_workloads::preflight::image_volumes::NEEDS_PERSON;
 
 use super::report;
@@ -20,12 +22,16 @@ use super::report;
 /// The time between two checks of the agent that the copies exist.
 pub const CHECK_INTERVAL: Duration = Duration::from_secs(5 * 60);
 
+/// No other apply creates a lost root disk again.
+const REPLACE: &str =
+    "To start from the image instead, run `tofu apply` with `-replace` for this app.";
+
 /// Whether the app has run with data in this volume. Several replicas are expected to replicate their data themselves.
 fn has_had_data(fleet: &Fleet, app: &str, volume: &str) -> bool {
     let record = fleet.apps.get(app).filter(|record| !record.is_destroyed());
     let has = |spec: &AppSpec| {
         spec.replicas == Replicas::Count(1)
-            && spec.volumes.contains_key(volume)
+            && spec.data_volumes().contains_key(volume)
             && !spec.protection.excluded.contains(volume)
     };
     record
@@ -158,6 +164,13 @@ pub(crate) fn problem(fleet: &Fleet, unit: &Unit, stored: &[StoredVolume]) -> Op
             format!("{gone}, but it has a backup"),
             restore_advice(unit, backup),
         ),
+        None if is_root_disk(&name) => Finding::new(
+            gone,
+            format!(
+                "`homelabctl snapshots {}` lists what is left of the data. {REPLACE}",
+                unit.argument()
+            ),
+        ),
         None => Finding::new(
             gone,
             format!(
@@ -223,13 +236,19 @@ pub fn warnings(
 ) -> Vec<Issue> {
     let warning = |DeclaredVolume { new, .. }| {
         let effect = match check_may_create(fleet, &new.name, stored, Creator::Rollout) {
+            Ok(()) if is_root_disk(&new.name) => {
+                &format!("The apply refuses to create it again. {REPLACE}")
+            }
             Ok(()) => CREATES_EMPTY,
             Err(_) => "The apply refuses to create it empty.",
         };
         let advice = best_point(fleet, unit, stored)
             .map(|point| format!(" Its data is in {point}. {}", restore_advice(unit, point)));
         let rescue = rescue_advice(fleet, unit, &new.name, stored).unwrap_or_default();
-        let path = element("volumes", new.config.get(key::VOLUME)?);
+        let path = match new.config.get(key::VOLUME)?.as_str() {
+            ROOT_DISK => attribute(ROOT_DISK),
+            volume => element("volumes", volume),
+        };
         let issue = Issue::new(
             path,
             format!("Volume {} of {unit} is gone", new.name),

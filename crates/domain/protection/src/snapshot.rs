@@ -57,7 +57,7 @@ fn with_volumes(site: &Site) -> impl Iterator<Item = &(String, Observation)> {
             .get(app)
             .into_iter()
             .flat_map(|record| record.spec().into_iter().chain(record.last_good()));
-        specs.any(|spec| !spec.volumes.is_empty() || !spec.stack_volumes.is_empty())
+        specs.any(|spec| spec.has_data() || !spec.stack_volumes.is_empty())
     })
 }
 

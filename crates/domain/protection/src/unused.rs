@@ -21,7 +21,7 @@ pub fn is_unused(fleet: &Fleet, volume: &StoredVolume) -> bool {
             let place = place(&volume.config);
             let declares = |spec: &AppSpec| {
                 let is_surplus = matches!((&place, spec.replicas), (Place::Ordinal(ordinal), Replicas::Count(count)) if *ordinal >= count);
-                spec.volumes.contains_key(name) && !is_surplus
+                spec.data_volumes().contains_key(name) && !is_surplus
             };
             let record = fleet
                 .apps

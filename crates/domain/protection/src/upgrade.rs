@@ -38,7 +38,8 @@ pub fn is_upgrade(spec: &AppSpec, before: &AppRecord, fleet: &Fleet) -> bool {
     } else {
         Some(&spec.protection)
     };
-    protection.is_some_and(|protection| protection.snapshot_before_upgrade)
+    let is_kept = before.last_good().is_some_and(AppSpec::keeps_root_disk);
+    (is_kept || protection.is_some_and(|protection| protection.snapshot_before_upgrade))
         && !before.is_destroyed()
         && before
             .last_good()

@@ -8,6 +8,7 @@ pub mod device;
 pub mod file;
 mod hash;
 pub mod health;
+pub mod key;
 pub mod keys;
 mod kind;
 pub mod mount;
@@ -19,6 +20,7 @@ pub mod place;
 pub mod pool;
 mod process;
 pub mod reload;
+pub mod root_disk;
 pub mod secret;
 mod settings;
 pub mod share;
@@ -139,6 +141,9 @@ pub struct AppSpec {
     /// The private networks, the card on the LAN, or the app whose network this one uses.
     #[serde(default, skip_serializing_if = "Networking::is_default")]
     pub networking: Networking,
+    /// The root disk, if the app keeps it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub root_disk: Option<root_disk::RootDisk>,
 }
 
 /// The restrictions on the members that run an app.
@@ -281,6 +286,7 @@ impl AppSpec {
             protection: Protection::default(),
             devices_everywhere: BTreeSet::new(),
             networking: Networking::default(),
+            root_disk: None,
         }
     }
 
@@ -409,6 +415,9 @@ impl AppSpec {
         if self.has_reloads() || self.volumes.values().any(|volume| volume.size.is_some()) {
             keys.insert(key::UNSIZED_SPEC.to_owned(), self.unsized_hash());
         }
+        if self.keeps_root_disk() {
+            keys.insert(root_disk::RESTART_HASH.to_owned(), self.restart_hash());
+        }
         keys.extend(place_keys(place, self.replicas == Replicas::Count(1)));
         keys
     }
@@ -451,39 +460,4 @@ pub fn workload_name(app: &str, place: Option<&str>, generation: u64) -> String 
         None => format!("{app}-g{generation}"),
         Some(place) => format!("{app}-{place}-g{generation}"),
     }
-}
-
-/// The config keys on workloads and volumes. The provider identifies an object by these keys, not by its name.
-pub mod key {
-    /// The declared app name.
-    pub const APP: &str = "user.homelab-ops.app";
-    /// The replica's ordinal, for apps with several replicas.
-    pub const MEMBER: &str = "user.homelab-ops.member";
-    /// The machine, for per-node apps.
-    pub const NODE: &str = "user.homelab-ops.node";
-    /// The generation, counted from 0.
-    pub const GENERATION: &str = "user.homelab-ops.generation";
-    /// The image as the user wrote it.
-    pub const IMAGE: &str = "user.homelab-ops.image";
-    /// The [`AppSpec::hash`](super::AppSpec::hash) of the spec that the workload was created from.
-    pub const SPEC: &str = "user.homelab-ops.spec";
-    /// The spec's [`unsized_hash`](super::AppSpec::unsized_hash). Set only if a volume has a size or a file reloads.
-    pub const UNSIZED_SPEC: &str = "user.homelab-ops.unsized-spec";
-    /// The health stamp: the start of the current unbroken run of healthy checks (RFC 3339).
-    pub const HEALTHY_SINCE: &str = "user.homelab-ops.healthy-since";
-    /// The workload's `started_at` when the health stamp was written. If `started_at` differs now, the workload has
-    /// restarted and must pass its checks again. This avoids comparing the clocks of different machines.
-    pub const HEALTHY_START: &str = "user.homelab-ops.healthy-start";
-    /// Signals that an agent is ready. The agent writes its start time to this key after first reading the cluster.
-    pub const READY: &str = "user.homelab-ops.ready";
-    /// On a storage volume: the name under which the app declares it in `volumes`, such as `data`.
-    pub const VOLUME: &str = "user.homelab-ops.volume";
-    /// Marks a storage volume that may still get its first content from an OCI image.
-    pub const NEW: &str = "user.homelab-ops.new";
-    /// The Incus project whose workloads use a storage volume. Needed because projects can share one set of volumes.
-    pub const PROJECT: &str = "user.homelab-ops.project";
-    /// The device settings, as JSON, that were removed from this workload so that its replacement can use them.
-    pub const RELEASED: &str = "user.homelab-ops.released";
-    /// The name that an instance had when an app adopted it. A copy of the instance has this key but another name.
-    pub const ADOPTED: &str = "user.homelab-ops.adopted";
 }

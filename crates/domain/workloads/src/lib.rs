@@ -14,6 +14,7 @@ pub mod preflight;
 pub mod process_model;
 pub mod render;
 pub mod rollout;
+pub mod root_disk;
 pub mod service;
 pub mod stack;
 pub mod unpack;

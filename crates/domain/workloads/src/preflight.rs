@@ -17,6 +17,7 @@ pub mod process;
 mod protected;
 mod quota;
 mod references;
+pub mod root_disk;
 mod volumes;
 
 use domain_fleet::facts::Facts;
@@ -66,6 +67,7 @@ pub fn check(
     volumes::check_name_lengths(spec, facts, observation, &mut issues);
     names::check(spec, observation, work, &mut issues);
     protected::check(spec, observation, &mut issues);
+    issues.extend(root_disk::check_cluster(spec, facts, observation));
     let before = issues.len();
     exclusive::check(spec, facts, observation, &mut issues);
     // Skip `kept_address` if `exclusive` found an issue, because both could report the same address conflict.

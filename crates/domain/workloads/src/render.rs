@@ -42,7 +42,7 @@ pub use shares::hooks::{ShareMount, share_hooks};
 pub use target::Target;
 
 /// The key for the cluster group in which Incus keeps an instance during an evacuation.
-const CLUSTER_GROUP: &str = "volatile.cluster.group";
+pub(crate) const CLUSTER_GROUP: &str = "volatile.cluster.group";
 
 /// The inputs for rendering a workload other than its spec.
 #[derive(Debug, Clone, Default)]
@@ -123,6 +123,7 @@ pub fn render(
         .extend(nic.map(|nic| (nic.name.clone(), nic.settings.clone())));
     disks::volumes(&mut rendered, spec, volumes, &render_context.target);
     stop_on_evacuation(&mut rendered, spec);
+    rendered.config.extend(crate::root_disk::evacuation(spec));
     stack::render(&mut rendered, spec, render_context);
     hosts::mount(&mut rendered, spec, &render_context.target);
     networking::replace_profile_cards(&mut rendered, spec, &render_context.target);

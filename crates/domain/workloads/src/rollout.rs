@@ -26,6 +26,7 @@ pub mod reload;
 pub mod relocation;
 pub mod removal;
 pub mod resize;
+pub mod root_disk;
 pub mod silence;
 pub mod slot;
 pub mod step;
@@ -126,6 +127,8 @@ pub struct Failure {
     pub candidate: String,
     /// Whether the failed instance was kept, because it has served before and is the only workload at its place.
     pub kept: bool,
+    /// Whether the app has a root disk that the next attempt will use again.
+    pub has_root_disk: bool,
     /// The instance that still serves, if any.
     pub serving: Option<String>,
 }
@@ -153,6 +156,18 @@ pub fn to_probe<'a>(inputs: &Inputs<'a>) -> Vec<&'a Workload> {
             _ => None,
         })
         .collect()
+}
+
+/// Returns the workloads to which a health check may need a route. Unlike [`to_probe`], the result doesn't depend on
+/// which workloads this process has created.
+pub fn to_reach<'a>(inputs: &Inputs<'a>) -> Vec<&'a Workload> {
+    let unclaimed = slot::all(inputs)
+        .into_iter()
+        .filter_map(|(_, slot)| match slot {
+            Slot::Unclaimed(workload) if workload.status == Status::Running => Some(workload),
+            _ => None,
+        });
+    unclaimed.chain(to_probe(inputs)).collect()
 }
 
 /// Chooses the next steps of one app.

@@ -34,7 +34,10 @@ pub fn root_disk<'a>(
         .chain(render.target.profile_devices.values());
     let disk = devices.find(|device| is_root(device))?;
     let pool = facts.pools.get(disk.get("pool")?)?;
-    (spec.strategy() == Strategy::StopReplace && is_copy_on_write(&pool.driver)).then_some(disk)
+    (spec.strategy() == Strategy::StopReplace
+        && !spec.keeps_root_disk()
+        && is_copy_on_write(&pool.driver))
+    .then_some(disk)
 }
 
 /// Returns the pool of the root disk that the app or one of its profiles declares. Each pool unpacks an image itself.

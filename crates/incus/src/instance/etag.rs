@@ -39,11 +39,25 @@ pub fn remove_devices(
     whole: &InstanceWithEtag,
     devices: &[&str],
 ) -> Request<Operation> {
+    let mut changed = whole.clone();
+    let kept: &mut Devices = changed.instance.devices.get_or_insert_default();
+    kept.retain(|device, _| !devices.contains(&device.as_str()));
+    let doing = format!("removing devices of instance {}", whole.instance.name);
+    put(project, &changed, doing)
+}
+
+/// Replaces all settings of an instance with those in `changed`. Fails with 412 like [`remove_devices`].
+pub fn update(project: &str, changed: &InstanceWithEtag) -> Request<Operation> {
+    put(
+        project,
+        changed,
+        format!("changing instance {}", changed.instance.name),
+    )
+}
+
+fn put(project: &str, whole: &InstanceWithEtag, doing: String) -> Request<Operation> {
     let instance = &whole.instance;
     let name = &instance.name;
-    let mut kept: Devices = instance.devices.clone().unwrap_or_default();
-    kept.retain(|device, _| !devices.contains(&device.as_str()));
-    let doing = format!("removing devices of instance {name}");
     let nothing = BTreeMap::new();
     Request::put(path(&["instances", name]), doing, envelope::operation)
         .project(project)
@@ -52,7 +66,7 @@ pub fn remove_devices(
             "architecture": instance.architecture,
             "config": instance.config.as_ref().unwrap_or(&nothing),
             "description": instance.description,
-            "devices": kept,
+            "devices": instance.devices.clone().unwrap_or_default(),
             "ephemeral": instance.ephemeral,
             "profiles": instance.profiles.clone().unwrap_or_default(),
         }))

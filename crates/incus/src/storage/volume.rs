@@ -89,13 +89,16 @@ impl VolumeWithEtag {
 pub fn get_with_etag(project: &str, pool: &str, name: &str) -> Request<VolumeWithEtag> {
     let doing = format!("reading the custom volume {name} of pool {pool}");
     let path = path(&["storage-pools", pool, "volumes", "custom", name]);
-    let read = |reply: &envelope::Reply| {
-        Ok(VolumeWithEtag {
-            volume: envelope::metadata(reply)?,
-            tag: reply.etag(),
-        })
-    };
-    Request::get(path, doing, read).project(project)
+    Request::get(path, doing, read_with_etag).project(project)
+}
+
+pub(super) fn read_with_etag(
+    reply: &envelope::Reply,
+) -> Result<VolumeWithEtag, envelope::ResponseError> {
+    Ok(VolumeWithEtag {
+        volume: envelope::metadata(reply)?,
+        tag: reply.etag(),
+    })
 }
 
 /// Reads a custom volume with the space that it uses. Incus 6.0.4 leaves [`Volume::state`] out.

@@ -41,8 +41,10 @@ pub(super) async fn of_data(
     let record = retry_transient(|| store::read_fleet(cluster))
         .await?
         .app(&wanted.spec.name);
+    // The preflight refuses a move under a declaration that would erase the root disk.
     let Some(mut spec) = record
         .last_good()
+        .filter(|published| published.keeps_root_disk() == wanted.spec.keeps_root_disk())
         .map(|published| wanted.spec.clone().with_member_of(published))
     else {
         return Ok(None);
@@ -72,8 +74,10 @@ pub(super) async fn relocations(
     let before = fleet.apps.get(&spec.name).and_then(AppRecord::last_good);
     let has_changed =
         before.is_some_and(|before| before.member() != spec.member() && before.stack.is_none());
-    let Some(request) = request(spec).filter(|_| has_changed && Method::of(spec) != Method::Copy)
-    else {
+    // A kept root disk that hasn't moved yet is in a shared pool.
+    let may_relocate =
+        Method::of(spec) != Method::Copy || spec.keeps_root_disk() && spec.stack.is_none();
+    let Some(request) = request(spec).filter(|_| has_changed && may_relocate) else {
         return Ok(Default::default());
     };
     let (plan, _) = moves::dry_run_of(cluster, &request, Some(spec)).await?;

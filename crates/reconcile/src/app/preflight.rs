@@ -47,7 +47,7 @@ pub(crate) async fn check(
         observation = after.map_err(refused)?.1;
     }
     let mut others = Vec::new();
-    if !spec.volumes.is_empty() {
+    if spec.has_data() {
         (observation.volumes, others) = observe::volumes_and_others(cluster, &spec.name).await?;
     }
     facts.annotate(spec, &mut observation);

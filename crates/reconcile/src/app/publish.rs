@@ -22,6 +22,7 @@ use domain_spec::app::secret::{self, PreviousRevision, ResolvedSecrets, Secrets}
 use domain_spec::app::{AppSpec, AppType, Check, agent, file};
 use domain_spec::image::ImageConfig;
 use domain_workloads::preflight::image_volumes;
+use domain_workloads::preflight::root_disk;
 use domain_workloads::rollout::PROBE_INTERVAL;
 use domain_workloads::{adoption, process_model};
 use futures_util::future::BoxFuture;
@@ -272,6 +273,10 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
     let last_good = before.last_good().filter(|_| !wanted.is_new);
     issues.extend(image_volumes::check(&spec, last_good, &facts));
     issues.extend(upgrade::check_image(&spec, fleet));
+    if let Some(good) = last_good {
+        let seen = listing.of_app(&spec.name, &before.work);
+        issues.extend(root_disk::check_change(&spec, good, &seen));
+    }
     let mut relocations = Relocations::new();
     if !wanted.is_new && issues.is_empty() {
         (relocations, issues) = Box::pin(moves::relocations(cluster, &spec, fleet)).await?;

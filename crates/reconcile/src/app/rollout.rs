@@ -18,6 +18,7 @@ use domain_fleet::observation::Observation;
 use domain_fleet::store::rollout_record::RolloutRecord;
 use domain_protection::lost::OnLoss;
 use domain_spec::app::device::devices_of_profiles;
+use domain_spec::app::root_disk::ROOT_DISK;
 use domain_spec::app::secret::Secrets;
 use domain_spec::app::{AppSpec, AppType};
 use domain_spec::stack::StackSpec;
@@ -253,6 +254,9 @@ impl<'a> Rollout<'a> {
     /// Returns the image, and pulls it if the cluster lacks it. A failed pull is an error only if a workload has to be
     /// created.
     async fn image(&self) -> Result<InUse, Error> {
+        if self.has_used_image().await? {
+            return Ok(InUse::default());
+        }
         let pull_context = PullContext {
             app: &self.spec.name,
             kind: self.spec.workload.kind,
@@ -275,6 +279,15 @@ impl<'a> Rollout<'a> {
         } else {
             Err(error)
         }
+    }
+
+    /// Whether the app has got its kept root disk, and so needs no image any more.
+    async fn has_used_image(&self) -> Result<bool, Error> {
+        if !self.spec.keeps_root_disk() {
+            return Ok(false);
+        }
+        let volumes = observe::volumes(self.cluster(), &self.spec.name).await?;
+        Ok(volumes.iter().any(|one| one.volume == ROOT_DISK))
     }
 
     /// Returns a fence that blocks changes once another process has written a newer revision or record.

@@ -8,6 +8,7 @@ mod relay;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use domain_fleet::root_disk::carrier::is_root_disk;
 use domain_fleet::volume_config::{GID, MODE, UID, initial_keys};
 use domain_spec::app::{Mode, Owner, key};
 use incus::Request;
@@ -16,6 +17,7 @@ use incus::storage::volume;
 
 use crate::context::fence::Fence;
 use crate::error::Error;
+use crate::root_disk;
 
 pub(crate) use relay::{sftp_location, used_bytes};
 
@@ -132,6 +134,10 @@ pub(crate) async fn configure(
     at: Location<'_>,
     keys: &Keys,
 ) -> Result<(), Error> {
+    if is_root_disk(at.name) {
+        let disk = Box::pin(root_disk::get(fence.cluster(), at)).await?;
+        return Box::pin(disk.configure(fence, keys)).await;
+    }
     let (client, project) = (&fence.cluster().client, &fence.cluster().project);
     let seen = client
         .send(at.aim(volume::get(project, at.pool, at.name)))

@@ -12,7 +12,7 @@ use domain_spec::value::moment::Moment;
 use futures_util::future::BoxFuture;
 use incus::operation::Operation;
 use incus::{Client, Request};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use crate::cluster::Cluster;
 use crate::context::retry::retry_transient;
@@ -22,6 +22,8 @@ use crate::store;
 
 /// The maximum time from the start of the fence's check until the write request is sent.
 const MAX_CHECK_AGE: Duration = Duration::from_secs(5);
+
+const COPY_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy)]
 pub(crate) struct Fence<'a> {
@@ -90,6 +92,7 @@ impl<'a> Fence<'a> {
             let sent = self.client.send_while(&request, &is_fresh).await;
             match sent {
                 Err(incus::Error::Withheld { .. }) => {}
+                Err(error) if self.may_wait_for_copy(&error) => sleep(COPY_POLL_INTERVAL).await,
                 answer => return Ok(answer?),
             }
         }
@@ -126,10 +129,19 @@ impl<'a> Fence<'a> {
         request: Request<Operation>,
     ) -> BoxFuture<'_, Result<Operation, Error>> {
         Box::pin(async move {
-            let doing = request.doing().to_owned();
-            let operation = self.send(request).await?;
-            Ok(self.client.follow(&doing, &operation).await?)
+            loop {
+                let operation = self.send(request.clone()).await?;
+                match self.client.follow(request.doing(), &operation).await {
+                    Err(error) if self.may_wait_for_copy(&error) => sleep(COPY_POLL_INTERVAL).await,
+                    ended => return Ok(ended?),
+                }
+            }
         })
+    }
+
+    /// While Incus copies a root disk to another member, it refuses to start, stop or change the instance.
+    fn may_wait_for_copy(&self, error: &incus::Error) -> bool {
+        error.is_instance_migrating() && !self.context.deadline.is_expired()
     }
 
     /// Fails if the caller is an agent that has lost the acting role. Does nothing in an apply.

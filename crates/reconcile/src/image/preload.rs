@@ -24,7 +24,7 @@ pub(crate) async fn preload(
     let state = |seen: &Observation| Some((copy.id.clone(), seen.workloads.last()?.name.clone()));
     let done = cluster.reads.preloaded.lock().await.clone();
     let mut apps = Vec::from_iter(&site.apps);
-    apps.retain(|(app, seen)| done.get(app) != state(seen).as_ref());
+    apps.retain(|(app, seen)| seen.kept.is_empty() && done.get(app) != state(seen).as_ref());
     if apps.is_empty() {
         return Ok(());
     }

@@ -1,6 +1,7 @@
 //! The phases of a move that copy the data, stop the workloads, and give the new volumes their live names.
 
 use domain_fleet::observation::Workload;
+use domain_fleet::root_disk::carrier::is_root_disk;
 use domain_fleet::site::Site;
 use domain_fleet::unit::Unit;
 use domain_fleet::volume_copy::Role;
@@ -173,6 +174,17 @@ impl Mover<'_> {
             }
             Ok(())
         };
+        // A root disk is in use until its workload is deleted.
+        if self
+            .record
+            .copy
+            .volumes
+            .iter()
+            .any(|one| is_root_disk(&one.name))
+        {
+            all(deletions).await?;
+            return renaming.await;
+        }
         // The stop has detached the volumes. No new workload starts before this phase has ended.
         let (deleted, renamed) = tokio::join!(all(deletions), renaming);
         deleted.and(renamed)

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use domain_fleet::observation::{ListedInstance, Nics, Power, is_relevant_key};
+use domain_fleet::root_disk::carrier::is_carrier;
 use domain_spec::app::device::split_source;
 use domain_spec::app::key;
 use domain_spec::app::keys::{PROTECTION, SHUTDOWN_TIMEOUT};
@@ -57,6 +58,11 @@ pub(super) async fn instances(
         Attached::new(),
     );
     for one in listed {
+        cluster.reads.root_disks.note_instance(&one.seen);
+        // A carrier counts as a volume.
+        if is_carrier(&one.seen.name) {
+            continue;
+        }
         if !one.volumes.is_empty() {
             attached.insert(one.seen.name.clone(), one.volumes);
         }

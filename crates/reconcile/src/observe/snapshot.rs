@@ -72,7 +72,7 @@ async fn read_once(cluster: &Cluster) -> Result<Snapshot, Error> {
     // Most fleets have no volumes, and need no list of them.
     if snapshot.fleet.stacks.is_empty()
         && snapshot.fleet.data.is_empty()
-        && specs.all(|spec| spec.volumes.is_empty())
+        && specs.all(|spec| !spec.has_data())
     {
         return Ok(snapshot);
     }

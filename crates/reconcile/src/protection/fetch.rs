@@ -4,6 +4,7 @@ use domain_fleet::data::backup::stored;
 use domain_fleet::data::point::Point;
 use domain_fleet::moves::restore::Restore;
 use domain_fleet::moves::restore::volumes::RestoreVolume;
+use domain_fleet::root_disk::carrier::is_root_disk;
 use domain_fleet::site::Site;
 use domain_fleet::unit::Unit;
 use domain_protection::backup::restic;
@@ -116,6 +117,8 @@ pub(crate) async fn volumes(
                 holder: Some(holder),
                 ..
             } => volume_copy::clone_to(fence, holder, snapshot, volume.clone()).await,
+            // The import of its archive creates a root disk.
+            RestoreVolume { volume, .. } if is_root_disk(&volume.name) => Ok(()),
             RestoreVolume { volume, .. } => volume_copy::create(fence, volume).await,
         }
     };
@@ -124,14 +127,19 @@ pub(crate) async fn volumes(
         .into_iter()
         .collect::<Result<(), _>>()?;
     let (mut container, mut names) = (Container::new(fence, site, unit, mark), Vec::new());
+    let mut root_disks = Vec::new();
     for new in volumes {
         if let (Some(origin), None) = (&new.origin, &new.holder) {
-            container.disks.push(disk(
-                &new.volume.pool,
-                &new.volume.name,
-                &stored::backup_path(origin),
-                false,
-            ));
+            if is_root_disk(origin) {
+                root_disks.push((&new.volume, origin));
+            } else {
+                container.disks.push(disk(
+                    &new.volume.pool,
+                    &new.volume.name,
+                    &stored::backup_path(origin),
+                    false,
+                ));
+            }
             names.push(origin.as_str());
         }
     }
@@ -142,8 +150,15 @@ pub(crate) async fn volumes(
         member.clone_into(&mut container.member);
     }
     let restic = container.start().await?;
-    let restored = restic
-        .run(restic::restore(snapshot.unwrap_or_default(), &names))
-        .await;
-    restic.end(restored).await.map(drop)
+    let restored = async {
+        restic
+            .run(restic::restore(snapshot.unwrap_or_default(), &names))
+            .await?;
+        for (new, origin) in root_disks {
+            restic.import(new, origin).await?;
+        }
+        Ok(())
+    }
+    .await;
+    restic.end(restored).await
 }

@@ -1,6 +1,7 @@
 //! Gives a person access to the files of a point, while the unit runs.
 
 use domain_fleet::data::point::Point;
+use domain_fleet::root_disk::carrier::is_root_disk;
 use domain_fleet::site::Site;
 use domain_fleet::store::record::Record as _;
 use domain_fleet::store::scratch::{Purpose, Scratch};
@@ -19,6 +20,7 @@ use crate::cluster::Cluster;
 use crate::context::fence::Fence;
 use crate::context::{Context, clock};
 use crate::error::Error;
+use crate::root_disk;
 use crate::volume_copy;
 
 /// Runs `read` with a restic that can open the unit's repository.
@@ -125,6 +127,12 @@ fn holder<'a>(site: &'a Site, point: &Point, source: &Source) -> Result<&'a Stor
 /// Opens an SFTP connection to a volume.
 pub async fn connect(cluster: &Cluster, volume: &StoredVolume) -> Result<UpgradedStream, Error> {
     let StoredVolume { name, member, .. } = volume;
+    if is_root_disk(name) {
+        return root_disk::get(cluster, volume_copy::location(volume))
+            .await?
+            .open_files(cluster)
+            .await;
+    }
     let at = sftp_location(cluster, volume_copy::location(volume)).await?;
     let at = at.ok_or_else(|| {
         Error::refused(format!(

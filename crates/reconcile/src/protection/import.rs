@@ -2,6 +2,7 @@
 
 use core::time::Duration;
 
+use domain_fleet::root_disk::carrier::is_root_disk;
 use domain_fleet::store::history::Author;
 use domain_fleet::store::scratch::Purpose;
 use domain_fleet::unit::Unit;
@@ -30,6 +31,11 @@ pub async fn check(
     live: &StoredVolume,
     bytes: u64,
 ) -> Result<(), Error> {
+    if is_root_disk(&live.name) {
+        return Err(Error::refused(
+            "--replace can't replace a root disk. Copy the files without it".to_owned(),
+        ));
+    }
     let mut site = moves::site(cluster, unit).await?;
     let needed = Extension::VOLUME_SFTP;
     if !site.facts.server.extensions.contains(needed.name) {

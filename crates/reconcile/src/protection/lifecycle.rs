@@ -170,7 +170,7 @@ pub(crate) async fn on_loss(
     if fleet
         .app(app)
         .last_good()
-        .is_none_or(|spec| spec.volumes.is_empty())
+        .is_none_or(|spec| !spec.has_data())
     {
         return Ok(lost::OnLoss::Refuse);
     }

@@ -14,6 +14,8 @@ use crate::{observe, volume_copy};
 
 /// Returns the volumes that [`delete`] would delete, and changes nothing.
 pub async fn plan(cluster: &Cluster, request: &Request) -> Result<Vec<Rescue>, Error> {
+    // This list shows whether there are root disks among the volumes.
+    observe::list(cluster).await?;
     // The records come second, because a move is on record before it renames a volume.
     let volumes = observe::stored::read(cluster).await?;
     let snapshot = read_basic(cluster).await?;

@@ -6,9 +6,12 @@ mod share;
 use core::time::Duration;
 use std::collections::BTreeMap;
 
+use domain_fleet::data::backup::stored::backup_path;
 use domain_fleet::helper::Helper;
+use domain_fleet::root_disk::carrier::is_root_disk;
 use domain_fleet::site::Site;
 use domain_fleet::unit::Unit;
+use domain_fleet::volume_copy::{Role, StoredVolume, VolumeCopy};
 use domain_protection::backup::location::{self, Access};
 use domain_protection::backup::restic;
 use domain_spec::app::keys::EVACUATE;
@@ -16,6 +19,7 @@ use domain_spec::app::secret::Secrets;
 use domain_spec::app::{Kind, Owner};
 use domain_spec::protection::Backup;
 use domain_workloads::render::{File, Files};
+use futures_util::FutureExt as _;
 use incus::instance::{self, InstancePost, Source};
 use tokio::time::timeout;
 
@@ -25,6 +29,7 @@ use crate::context::clock;
 use crate::context::fence::Fence;
 use crate::error::Error;
 use crate::image::{self, PullContext};
+use crate::root_disk::archive;
 use crate::volume_copy::on;
 
 /// The longest life of a container, even if the process that has started it is killed.
@@ -210,8 +215,42 @@ impl Restic<'_> {
         result
     }
 
+    /// Gives the running container the data of the clones in `set`, at the paths of their live volumes.
+    pub(super) async fn load(&self, set: &VolumeCopy) -> Result<(), Error> {
+        let mut disks = Vec::new();
+        for (index, source) in set.volumes.iter().enumerate() {
+            let clone = set.new_volume(Role::Backup, index, BTreeMap::new());
+            if is_root_disk(&source.name) {
+                let export = archive::export(self.fence, &clone, &source.name, &self.name).boxed();
+                self.fence
+                    .context
+                    .deadline
+                    .wait_for(self.unit.name(), "being exported", export)
+                    .await??;
+            } else {
+                disks.push(disk(
+                    &clone.pool,
+                    &clone.name,
+                    &backup_path(&source.name),
+                    true,
+                ));
+            }
+        }
+        self.attach(disks).await
+    }
+
+    /// Creates the root disk `new` from what restic has restored of the volume `origin`.
+    pub(super) async fn import(&self, new: &StoredVolume, origin: &str) -> Result<(), Error> {
+        let import = archive::import(self.fence, new, origin, &self.name).boxed();
+        self.fence
+            .context
+            .deadline
+            .wait_for(self.unit.name(), "being imported", import)
+            .await?
+    }
+
     /// Mounts further volumes in the running container.
-    pub(super) async fn attach(&self, disks: Vec<Device>) -> Result<(), Error> {
+    async fn attach(&self, disks: Vec<Device>) -> Result<(), Error> {
         let Cluster {
             client, project, ..
         } = self.fence.cluster();

@@ -9,7 +9,7 @@ use domain_protection::snapshot::{check_space, needs_freeze, new_point};
 use domain_protection::upgrade;
 use futures_util::FutureExt as _;
 use futures_util::future::{join_all, try_join_all};
-use incus::storage::copy;
+
 use tokio::sync::OwnedMutexGuard;
 
 use super::{freeze, record};
@@ -17,7 +17,7 @@ use crate::app::volume::configure;
 use crate::context::fence::Fence;
 use crate::context::{Context, clock};
 use crate::error::Error;
-use crate::volume_copy::{self, location, on};
+use crate::volume_copy::{self, location};
 use crate::{moves, store};
 
 /// A unit's live volumes, each with the id of its data. A process holds this for one snapshot of a unit at a time.
@@ -135,18 +135,13 @@ impl Subject {
             &Fence::new(context),
             point.snapshot.as_deref().unwrap_or_default(),
         );
-        let take_one = |index: usize| {
-            let volume = &self.volumes[index];
-            fence.finish(on(
-                copy::snapshot(&context.cluster.project, &volume.pool, &volume.name, name),
-                &volume.member,
-            ))
-        };
+        let take_one =
+            |index: usize| volume_copy::take_snapshot(fence, location(&self.volumes[index]), name);
         let take_all = async {
             join_all((0..self.volumes.len()).map(take_one))
                 .await
                 .into_iter()
-                .try_for_each(|result| result.map(drop))
+                .collect()
         }
         .boxed();
         if needs_freeze(&self.site, &self.volumes) {

@@ -42,6 +42,22 @@ pub(crate) async fn prepare(
     Ok(())
 }
 
+/// Protects a root disk that this revision both claims and changes. [`prepare`] covers all later changes.
+pub(crate) async fn before_first_edit(context: &Context, spec: &AppSpec) -> Result<(), Error> {
+    let record = crate::store::read_fleet(&context.cluster)
+        .await?
+        .app(&spec.name);
+    if record.last_good().is_some_and(AppSpec::keeps_root_disk) {
+        return Ok(());
+    }
+    take_snapshot(
+        context,
+        &Unit::of(spec),
+        &format!("{} {}", spec.name, record.revision()),
+    )
+    .await
+}
+
 /// Protects the data of `unit` before an apply runs a job. The apps that this apply upgrades later share the snapshot.
 pub(crate) async fn before_job(context: &Context, unit: &Unit) -> Result<(), Error> {
     let fleet = crate::operation::before_apply(context, unit).await?;

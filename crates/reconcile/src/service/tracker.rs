@@ -11,7 +11,7 @@ use domain_fleet::observation::{Link, Nics, Observation, Status, Workload};
 use domain_spec::app::device::devices_of_profiles;
 use domain_spec::app::{AppSpec, Strategy};
 use domain_spec::service::Transport;
-use domain_workloads::rollout::{Inputs, to_probe};
+use domain_workloads::rollout::{Inputs, to_reach};
 use domain_workloads::service::check::ServiceContext;
 use domain_workloads::service::drain::Drain;
 use domain_workloads::service::routes::CHECK_PORTS;
@@ -137,7 +137,7 @@ impl Tracker {
             }
         }
         if let Some(port) = checked_port {
-            for workload in to_probe(inputs) {
+            for workload in to_reach(inputs) {
                 self.lease(cluster, workload, observation, &mut service_state)
                     .await;
                 self.test_route(context, inputs, facts, (workload, port), &service_state)

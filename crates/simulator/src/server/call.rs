@@ -11,7 +11,8 @@ use serde::de::DeserializeOwned;
 use super::answer::ApiError;
 
 /// The supported query parameters. Any other parameter fails the request, so that none is silently ignored.
-const KNOWN: [&str; 8] = [
+const KNOWN: [&str; 9] = [
+    "filter",
     "force",
     "project",
     "all-projects",

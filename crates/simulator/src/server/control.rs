@@ -118,10 +118,13 @@ impl Control {
         let state = &mut *self.0.state();
         let instance = state
             .instances
-            .get(&("default".to_owned(), name.to_owned()));
+            .get_mut(&("default".to_owned(), name.to_owned()));
         let Some(instance) = instance.filter(|one| one.power == instance::Power::Running) else {
             return false;
         };
+        if instance.root_volume.is_none() {
+            instance.records.extend(records.clone());
+        }
         let attached = state
             .volumes
             .iter_mut()

@@ -13,7 +13,7 @@ pub(super) mod program;
 pub(super) mod sftp;
 mod status;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use http::header::ETAG;
@@ -53,6 +53,10 @@ pub(super) struct Instance {
     /// The recorded output of commands, by log file name.
     pub(super) outputs: BTreeMap<String, Bytes>,
     pub(super) console: String,
+    /// The id of its storage volume. Most instances have none, because no request asks for it.
+    pub(super) root_volume: Option<u64>,
+    /// What tests have written to the root disk before it has got that volume.
+    pub(super) records: BTreeSet<u64>,
     /// The configuration and devices, merged with those of the profiles.
     pub(super) expanded: (Config, Devices),
     rendered: Bytes,
@@ -160,7 +164,7 @@ impl Instance {
     }
 
     /// Locks the instance for an operation. Fails if another operation holds the lock.
-    fn lock_for(&mut self, work: &'static str) -> Result<(), ApiError> {
+    pub(super) fn lock_for(&mut self, work: &'static str) -> Result<(), ApiError> {
         if let Some(busy) = self.busy {
             let text = format!(
                 "Failed to create instance {work} operation: Instance is busy running a \"{busy}\" operation"

@@ -9,9 +9,10 @@ use tokio::time::{Instant, sleep_until};
 
 use super::Incus;
 use super::instance::Power;
-use super::instance::inside::Exit;
+use super::instance::inside::{Exit, File};
 use super::state::{Key, State};
 use super::storage::Volume;
+use super::storage::root::archive::Archive;
 use super::storage::space::RECORD_SIZE;
 
 /// How long a backup or a restore takes.
@@ -42,6 +43,8 @@ pub struct StoredBackup {
     /// False if a volume was torn.
     pub is_complete: bool,
     pub time: Timestamp,
+    /// The archive of an instance in each path that is no volume, with the path of its file.
+    archives: BTreeMap<String, (String, File)>,
     host: String,
     pub tags: Vec<String>,
 }
@@ -51,7 +54,9 @@ pub(super) async fn run(incus: &Incus, of: &Key, arguments: &[String]) -> Result
     let verb = arguments.first().map_or("", String::as_str);
     if verb == "restore" {
         for path in option(arguments, "--include") {
-            mounted(&mut incus.state(), of, path)?.head.is_complete = false;
+            if let Ok(volume) = mounted(&mut incus.state(), of, path) {
+                volume.head.is_complete = false;
+            }
         }
     }
     let end = Instant::now()
@@ -136,13 +141,23 @@ fn back_up(state: &mut State, of: &Key, arguments: &[String]) -> Result<String, 
     let mut backup = StoredBackup {
         id: String::new(),
         paths: BTreeMap::new(),
+        archives: BTreeMap::new(),
         is_complete: true,
         time: time.ok_or_else(|| fatal("error in time option"))?,
         host: option(arguments, "--host").collect(),
         tags: option(arguments, "--tag").map(str::to_owned).collect(),
     };
     for path in arguments.iter().filter(|word| word.starts_with('/')) {
-        let data = &mounted(state, of, path)?.head;
+        let mut files = state.instances[of].files.clone().into_iter();
+        let data = match files.find(|(name, _)| name.starts_with(&format!("{path}/"))) {
+            Some(file) => {
+                let archive: Archive =
+                    serde_json::from_slice(&file.1.content).map_err(|_| fatal("not an archive"))?;
+                backup.archives.insert(path.clone(), file);
+                archive.data
+            }
+            None => mounted(state, of, path)?.head.clone(),
+        };
         backup.paths.insert(path.clone(), data.records.clone());
         backup.is_complete &= data.is_complete;
     }
@@ -159,6 +174,10 @@ fn restore(state: &mut State, of: &Key, arguments: &[String]) -> Result<(), Exit
         .cloned();
     let backup = backup.ok_or_else(|| fatal("failed to find snapshot"))?;
     for path in option(arguments, "--include") {
+        if let Some(file) = backup.archives.get(path) {
+            state.change(of, |instance| instance.files.extend([file.clone()]));
+            continue;
+        }
         let location = mounted(state, of, path)?.location.clone();
         if state.member(&location).is_some_and(|member| member.is_full) {
             return Err(fatal("no space left on device"));

@@ -7,6 +7,7 @@ use super::answer::{Answer, ApiError, HandlerResult};
 use super::call::Call;
 use super::instance::{self, change, inside, power, requested_key};
 use super::member::{self, service};
+use super::storage::root;
 use super::storage::{snapshot, space};
 use super::{
     Incus, cluster, forward, image, network, operation, pool, profile, project, storage, trust,
@@ -103,6 +104,12 @@ async fn instances(incus: &Arc<Incus>, call: &Call, path: &[&str]) -> HandlerRes
         ("GET", [_, "state"]) => instance::state(incus, &of),
         ("PUT", [_, "state"]) => power::set(incus, &of, call),
         ("POST", [_, "exec"]) => inside::exec(incus, &of, call),
+        ("GET", [_, "snapshots"]) => root::snapshot::list(incus, &of),
+        ("POST", [_, "snapshots"]) => root::snapshot::create(incus, &of, call),
+        ("GET", [_, "snapshots", name]) => root::snapshot::get(incus, &of, name),
+        ("DELETE", [_, "snapshots", name]) => root::snapshot::delete(incus, &of, name),
+        ("POST", [_, "backups"]) => root::archive::create(incus, &of),
+        ("GET", [_, "backups", _, "export"]) => root::archive::export(incus, &of),
         ("GET", [_, "console"]) => inside::console(incus, &of),
         ("GET", [_, "logs", "exec-output", file]) => inside::output(incus, &of, file),
         ("DELETE", [_, "logs", "exec-output", file]) => inside::delete_output(incus, &of, file),
@@ -175,6 +182,13 @@ async fn pools(incus: &Arc<Incus>, call: &Call, path: &[&str]) -> HandlerResult 
     match (call.method.as_str(), path) {
         (_, [pool, "volumes", "custom", name, below @ ..]) => {
             volume(incus, call, pool, name, below).await
+        }
+        ("GET", [pool, "volumes"]) => root::list(incus, call, pool),
+        ("GET", [_, "volumes", "container" | "virtual-machine", name]) => {
+            root::get(incus, call, name)
+        }
+        ("PUT", [_, "volumes", "container" | "virtual-machine", name]) => {
+            root::put(incus, call, name)
         }
         ("GET", [pool, "resources"]) => space::of_pool(incus, call, pool),
         ("GET", []) => pool::list(incus, call),

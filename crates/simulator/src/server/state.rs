@@ -234,6 +234,7 @@ impl State {
         config.extend(instance.config.clone());
         devices.extend(instance.devices.clone());
         instance.render(&of, config, devices);
+        self.follow_instance(&of, &instance);
         self.instances.insert(of, instance);
     }
 

@@ -3,6 +3,7 @@
 
 mod copy;
 mod record;
+pub(super) mod root;
 pub(super) mod snapshot;
 pub(super) mod space;
 mod transfer;
@@ -37,8 +38,9 @@ pub(super) fn volumes(incus: &Incus, call: &Call, pool: &str) -> HandlerResult {
     let state = incus.state();
     state.pools.get(pool).ok_or_else(no_pool)?;
     let home = state.owning_project(call.project(), "storage.volumes")?;
-    let listed =
-        |volume: &&Volume| volume.pool == pool && (call.all_projects() || volume.project == home);
+    let listed = |volume: &&Volume| {
+        !volume.is_root() && volume.pool == pool && (call.all_projects() || volume.project == home)
+    };
     let shown = state.volumes.iter().filter(listed);
     let shown = shown.map(|volume| {
         if call.is_recursive() {
@@ -60,7 +62,8 @@ fn matching_volumes(
     state.pools.get(pool).ok_or_else(no_pool)?;
     let home = state.owning_project(call.project(), "storage.volumes")?;
     let is_meant = |volume: &Volume| {
-        volume.pool == pool
+        !volume.is_root()
+            && volume.pool == pool
             && volume.name == name
             && volume.project == home
             && (volume.location.is_empty()

@@ -16,6 +16,7 @@ mod records;
 mod reloads;
 mod restore;
 mod restore_test;
+mod root_disk;
 mod stuck;
 mod switches;
 mod upgrades;

@@ -13,6 +13,7 @@ use simulator::server::TrueInstance;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
+use crate::fleet::ROOT_DISK;
 use crate::seconds;
 use crate::story::App;
 use crate::world::World;
@@ -146,10 +147,11 @@ impl Checks {
         };
         let (now, volumes) = (world.began.elapsed(), world.setup.volumes(app));
         let read = |volume: &String| {
-            world
-                .control
-                .read_volume(&workload.name, volume)
-                .unwrap_or_default()
+            match volume.as_str() {
+                ROOT_DISK => world.control.read_root_disk(&workload.name),
+                _ => world.control.read_volume(&workload.name, volume),
+            }
+            .unwrap_or_default()
         };
         let contents: Vec<Values> = volumes.iter().map(read).collect();
         for (volume, held) in volumes.iter().zip(&contents) {
@@ -203,7 +205,7 @@ impl World {
     }
 
     pub(crate) fn check_stores(&self) -> Result<(), Failure> {
-        let volumes = self.control.stored_volumes();
+        let volumes = self.volumes();
         let Checks {
             judge,
             copies,

@@ -220,7 +220,7 @@ fn can_arm(world: &World) -> bool {
 fn has_copy_after(world: &World, value: u64) -> bool {
     let content = world
         .newest_copy()
-        .and_then(|point| world.content(&point, "db-data", &world.control.stored_volumes()));
+        .and_then(|point| world.content(&point, world.setup.first_volume(), &world.volumes()));
     content.is_some_and(|content| content.last() > Some(&value))
 }
 

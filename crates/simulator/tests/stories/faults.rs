@@ -149,7 +149,7 @@ impl World {
             return;
         }
         tracing::info!("{member} is removed");
-        let volumes = self.control.stored_volumes();
+        let volumes = self.volumes();
         let mut stores = self.stores(&volumes);
         // The next rounds replace older copies, so only the newest one can save a value.
         stores.retain(|store| {
@@ -177,7 +177,7 @@ impl World {
     }
 
     fn has_only_disk(&self, member: &str, app: App) -> bool {
-        let (names, volumes) = (self.setup.volumes(app), self.control.stored_volumes());
+        let (names, volumes) = (self.setup.volumes(app), self.volumes());
         let elsewhere = || volumes.iter().filter(|volume| volume.member != member);
         let is_committed = self.moving(app).is_some_and(|record| {
             matches!(record.phase, Phase::Committed | Phase::Starting)

@@ -11,6 +11,7 @@ use crate::story::{App, Image, Setup};
 use crate::world::World;
 
 pub(crate) const STACK: &str = "feeds";
+pub(crate) const ROOT_DISK: &str = "db-root_disk";
 pub(crate) const AGENT: &str = "agent";
 pub(crate) const FLEET_PROJECT: &str = "homelab";
 
@@ -63,12 +64,23 @@ impl Image {
 }
 
 impl Setup {
+    /// Returns the name of the live volume that `db` always has.
+    pub(crate) fn first_volume(self) -> &'static str {
+        if self.keeps_root_disk {
+            ROOT_DISK
+        } else {
+            "db-data"
+        }
+    }
+
     /// Returns the names of the live volumes of the app's unit.
     pub(crate) fn volumes(self, app: App) -> Vec<String> {
         match app {
             App::Web => Vec::new(),
-            App::Db if self.has_two_volumes => vec!["db-data".to_owned(), "db-log".to_owned()],
-            App::Db => vec!["db-data".to_owned()],
+            App::Db if self.has_two_volumes => {
+                vec![self.first_volume().to_owned(), "db-log".to_owned()]
+            }
+            App::Db => vec![self.first_volume().to_owned()],
             App::Store | App::Reader => vec![
                 "store-data".to_owned(),
                 domain_spec::stack::volume_name(STACK, "files"),
@@ -149,8 +161,27 @@ impl World {
             };
             spec.volumes.insert(format!("files{number}"), volume);
         }
+        if app == App::Db && self.setup.keeps_root_disk {
+            keep_root_disk(&mut spec, self.declared.borrow()[&app]);
+        }
         spec
     }
+}
+
+/// Moves the data of `db` to its root disk. Each image stands for other settings: V2 needs no restart after V1.
+fn keep_root_disk(spec: &mut AppSpec, image: Image) {
+    spec.volumes.remove("data");
+    spec.root_disk = Some(Default::default());
+    spec.image = image::Image::local(ImageReference::Alias("v1".to_owned()));
+    let workload = &mut spec.workload;
+    workload.config.remove("image.type");
+    let (settings, key) = match image {
+        Image::Tag | Image::V1 => return,
+        Image::V2 => (&mut workload.config, "limits.cpu"),
+        Image::V3 => (&mut workload.environment, "THREADS"),
+        Image::Broken => (&mut workload.environment, "SIMULATOR_ENDS"),
+    };
+    settings.insert(key.to_owned(), "2".to_owned());
 }
 
 /// Returns the protection that automatic updates of data need.

@@ -5,6 +5,7 @@ mod jobs;
 mod leases;
 mod losses;
 mod power;
+mod root_disk;
 
 use domain_fleet::data::point::PointKind;
 
@@ -39,6 +40,7 @@ pub(crate) fn story(seed: u64) -> Story {
         has_two_volumes: random.below(2) == 0,
         has_auto_failover: false,
         has_networks: seed.is_multiple_of(3),
+        keeps_root_disk: seed % 4 == 1,
     };
     let focus = random.pick(&[App::Db, App::Db, App::Store]);
     let mut generator = Generator {
@@ -70,6 +72,9 @@ pub(crate) fn story(seed: u64) -> Story {
     }
     if generator.random.below(3) == 0 {
         generator.lose_member();
+    }
+    if setup.keeps_root_disk {
+        generator.aim_at_root_disk();
     }
     Story {
         setup,

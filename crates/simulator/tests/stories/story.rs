@@ -23,6 +23,9 @@ pub(crate) struct Setup {
     /// Whether all apps share a private network, `db` is on the LAN, and the stack is isolated.
     #[serde(default)]
     pub(crate) has_networks: bool,
+    /// Whether `db` is a system container whose first volume is its kept root disk.
+    #[serde(default)]
+    pub(crate) keeps_root_disk: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

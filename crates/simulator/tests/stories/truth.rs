@@ -10,8 +10,11 @@ use judge::{Place, Store, Values};
 use simulator::server::{StoredVolume, TrueInstance};
 
 use crate::fleet::FLEET_PROJECT;
+use crate::fleet::ROOT_DISK;
 use crate::story::{App, Member};
 use crate::world::World;
+
+pub(crate) const INSTANCE: &str = "instance";
 
 /// Returns the name of the live volume whose data `volume` holds.
 pub(crate) fn origin(volume: &StoredVolume) -> &str {
@@ -40,9 +43,35 @@ pub(crate) fn store(volume: &StoredVolume) -> Option<Store> {
     })
 }
 
+/// Gives a root disk the name of its volume, as the manual describes it. Only `db` keeps one.
+fn name_root_disk(volume: &mut StoredVolume) {
+    let name = match Vec::from_iter(volume.name.split('-'))[..] {
+        ["db", _] | ["homelab", "disk", _] => ROOT_DISK.to_owned(),
+        _ => format!("{}-root_disk", volume.name.replace('-', ".")),
+    };
+    let instance = std::mem::replace(&mut volume.name, name);
+    volume.config = [
+        (INSTANCE.to_owned(), instance),
+        ("user.homelab-ops.origin".to_owned(), ROOT_DISK.to_owned()),
+    ]
+    .into();
+}
+
 impl World {
+    /// Returns the custom volumes and the root disks of `db`. A root disk has the key [`INSTANCE`].
+    pub(crate) fn volumes(&self) -> Vec<StoredVolume> {
+        let mut all = self.control.stored_volumes();
+        all.iter_mut()
+            .filter(|one| one.is_root)
+            .for_each(name_root_disk);
+        all
+    }
+
     pub(crate) fn instances(&self, app: &str) -> Vec<TrueInstance> {
-        self.control.instances_with("user.homelab-ops.app", app)
+        let mut all = self.control.instances_with("user.homelab-ops.app", app);
+        // An interrupted rollout leaves the key on the carrier of a disk.
+        all.retain(|one| one.is_running || !one.name.starts_with("homelab-disk-"));
+        all
     }
 
     /// Returns the workloads of the apps that have data.
@@ -103,11 +132,11 @@ impl World {
     /// Whether the cluster has lost the live data of `db` and its copies.
     pub(crate) fn has_only_backups(&self) -> bool {
         let is_left = |volume: &StoredVolume| {
-            volume.name == "db-data" || volume.name.starts_with("homelab.standby.")
+            volume.name == self.setup.first_volume() || volume.name.starts_with("homelab.standby.")
         };
         self.moving(App::Db).is_none()
             && !self.control.backups().is_empty()
-            && !self.control.stored_volumes().iter().any(is_left)
+            && !self.volumes().iter().any(is_left)
     }
 
     /// Returns what a point holds of the live volume `name`. `None` if that is missing or torn.

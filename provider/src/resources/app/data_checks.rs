@@ -3,6 +3,7 @@
 use domain_fleet::data::renames::Layout;
 use domain_protection::{lost, upgrade};
 use domain_spec::app::AppSpec;
+use domain_spec::app::root_disk::ROOT_DISK;
 use domain_spec::image::Track;
 use tfplugin::{Diagnostics, Value};
 
@@ -24,6 +25,8 @@ pub(super) fn layout(object: &Value) -> Option<Layout> {
             ),
         ))
     };
+    let keeps_disk = object.attr(ROOT_DISK).attr("keep").as_bool() == Some(true);
+    let disk = keeps_disk.then(|| (ROOT_DISK.to_owned(), ("/".to_owned(), None)));
     Some(Layout {
         app: text(object.attr("name"))??,
         stack: text(object.attr("stack"))?,
@@ -36,6 +39,7 @@ pub(super) fn layout(object: &Value) -> Option<Layout> {
             .into_iter()
             .flatten()
             .map(volume)
+            .chain(disk.map(Some))
             .collect::<Option<_>>()?,
     })
 }

@@ -57,6 +57,7 @@ pub(in crate::resources) fn declared(object: &Value) -> Declared {
             member: text(placement.attr("member")),
             allow_stop: flag(placement.attr("allow_stop")),
         }),
+        root_disk: super::root_disk::declared(object),
         live_migration: flag(object.attr("live_migration")),
         secrets: given(object.attr("secrets_wo"), names),
         secrets_version: whole(object.attr("secrets_wo_version")),

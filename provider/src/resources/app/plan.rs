@@ -199,6 +199,14 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>, is_isolated: Option<b
     if let Some(refusal) = private.as_ref().and_then(|seen| moves::check(&spec, seen)) {
         return plan.diagnostics.push(refusal);
     }
+    if let Some((prior, seen)) = prior
+        .as_ref()
+        .zip(private.as_ref())
+        .filter(|_| !is_replaced)
+    {
+        plan.diagnostics
+            .extend(super::root_disk::warnings(&spec, prior, seen));
+    }
     let steps = match &private {
         Some(seen) => match predict(&spec, seen) {
             Ok(Forecast { steps, remaining }) => {

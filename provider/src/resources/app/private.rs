@@ -221,6 +221,7 @@ fn trim_observation(app: &str, observation: &Observation) -> Observation {
         containers: observation.containers.clone(),
         from_oci_image: observation.from_oci_image.clone(),
         files: observation.files.clone(),
+        kept: observation.kept.clone(),
         foreign: observation.foreign.clone(),
         unclear: observation.unclear.clone(),
         members: observation.members.clone(),

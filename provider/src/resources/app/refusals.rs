@@ -19,6 +19,7 @@ pub(super) async fn of_volumes(session: &Session, config: &Value, prior: &Value)
     let mut found = lost_volumes::refusals(session, Unit::App, config, prior).await;
     if session.strict.is_on() {
         found.extend(of_rename(config, prior));
+        found.extend(super::root_disk::undeclared(config));
     }
     found
 }

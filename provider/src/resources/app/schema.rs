@@ -20,7 +20,7 @@ pub(in crate::resources) fn schema() -> Schema {
          `stack`, `private_networks`, `lan`, `network_of`, `alloy`, `primary`, `socket` or a secrets version. The new generation is promoted once it has been healthy for \
          `min_healthy_time` without interruption. If it fails, the app stays on the old generation. `tofu plan` lists \
          the steps in `rollout_steps`.\n\nIf larger volumes are your only change, the provider resizes them and \
-         the workloads keep running, without a new generation or a restart.",
+         the workloads keep running, without a new generation or a restart. An app with `root_disk.keep` changes in place instead.",
     )
     .attributes(inputs().into_iter().chain(outputs()))
 }
@@ -46,6 +46,7 @@ fn inputs() -> Vec<Attribute> {
         workload(),
         service(),
         type_specific::volumes(),
+        super::root_disk::attribute(),
         container::files(),
         container::mounts(),
     ]
@@ -63,7 +64,7 @@ fn inputs() -> Vec<Attribute> {
             "An entry is the path of a VOLUME of the image, or the name in Incus of a lost or renamed volume, such as `db-data`.",
         ),
         Attribute::single("on_destroy", [Attribute::bool("delete_volumes").optional().describe(
-            "Whether a destroy deletes the app's volumes. By default they are kept, and a new app with the same name \
+            "Whether a destroy deletes the app's volumes and its kept root disk. By default they are kept, and a new app with the same name \
              reuses them.",
         )])
         .optional()

@@ -79,7 +79,7 @@ fn pools_by_unit<'a>(fleet: &'a Fleet, facts: &'a Facts) -> BTreeMap<Unit, BTree
         .values()
         .filter(|record| !record.is_destroyed())
         .filter_map(AppRecord::spec);
-    for spec in specs.filter(|spec| !spec.volumes.is_empty() || !spec.stack_volumes.is_empty()) {
+    for spec in specs.filter(|spec| spec.has_data() || !spec.stack_volumes.is_empty()) {
         units.entry(Unit::of(spec)).or_default().extend(
             spec.volumes
                 .values()

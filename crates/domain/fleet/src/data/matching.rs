@@ -3,6 +3,7 @@
 use domain_spec::app::key;
 
 use super::point::Images;
+use crate::root_disk::carrier::is_root_disk;
 use crate::volume_copy::{MOUNT_PATH, Source};
 
 /// How sure the caller is that the earlier volumes belong to today's.
@@ -64,6 +65,7 @@ pub fn match_volumes<'a>(
         for old in earlier.iter().filter(|old| !found.contains(&Some(old))) {
             let fits = |(index, new): &(usize, &Source)| {
                 found[*index].is_none()
+                    && is_root_disk(&old.name) == is_root_disk(&new.name)
                     && rule(old, new)
                     && (old.name == new.name || is_related(old, new))
             };

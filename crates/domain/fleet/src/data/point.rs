@@ -7,10 +7,11 @@ use domain_spec::image::Image;
 use domain_spec::value::moment::Moment;
 use serde::{Deserialize, Serialize};
 
+use crate::root_disk::carrier::is_root_disk;
 use crate::store::Fleet;
 use crate::store::record::UnknownFields;
 use crate::unit::Unit;
-use crate::volume_copy::{DATA_ID, ORIGIN, Role, Source, StoredVolume};
+use crate::volume_copy::{ACTIVATED_BY, DATA_ID, ORIGIN, Role, Source, StoredVolume};
 
 /// The id of the point.
 pub const IMPORT_ID: &str = "the copied folder";
@@ -106,9 +107,13 @@ impl Point {
         source: &Source,
         volumes: &'a [StoredVolume],
     ) -> Option<&'a StoredVolume> {
-        let mut here = volumes
-            .iter()
-            .filter(|one| one.pool == source.pool && one.is_on(&self.member));
+        // A live migration takes a root disk along with its snapshots. Any other change of its member activates a clone.
+        let has_migrated = |one: &StoredVolume| {
+            is_root_disk(&one.name) && self.set.is_none() && !one.config.contains_key(ACTIVATED_BY)
+        };
+        let mut here = volumes.iter().filter(|one| {
+            one.pool == source.pool && (one.is_on(&self.member) || has_migrated(one))
+        });
         let is_in_set = |one: &&StoredVolume| {
             one.config.get(ORIGIN) == Some(&source.name)
                 && [Role::Standby, Role::Copy, Role::Rescue]

@@ -8,6 +8,7 @@ use domain_spec::value::issue::{Issue, attribute, element};
 
 use super::matching::{Certainty, match_volumes};
 use super::point::Images;
+use crate::root_disk::carrier::is_root_disk;
 use crate::volume_copy::{MOUNT_PATH, Source, StoredVolume};
 
 /// The part of an app's declaration that selects its volumes. A plan knows it even if other values are unknown.
@@ -149,7 +150,10 @@ impl Layout {
         }
         // A shared volume stays with its stack.
         let dropped = earlier.iter().filter(|old| {
-            !origins.contains(&Some(old)) && before.volumes[&old.keys[key::VOLUME]].1.is_none()
+            // The preflight refuses to drop a kept root disk.
+            !is_root_disk(&old.name)
+                && !origins.contains(&Some(old))
+                && before.volumes[&old.keys[key::VOLUME]].1.is_none()
         });
         issues.extend(dropped.map(|Source { name, keys, .. }| {
             Issue::new(

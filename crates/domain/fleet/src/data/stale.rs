@@ -15,7 +15,7 @@ impl Stale {
             owner: unit.key(),
             from: self.member.clone(),
             to: String::new(),
-            volumes: Vec::new(),
+            volumes: self.volumes.clone(),
             rounds: 0,
         };
         let rename = |(index, source): (usize, &Source)| {

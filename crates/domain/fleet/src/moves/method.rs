@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use domain_spec::app::{AppSpec, Strategy, VolumeClass};
+use domain_spec::app::{AppSpec, Strategy, Volume, VolumeClass};
 
 use crate::observation::{Status, Workload};
 use crate::store::entry::relocation::migrates;
@@ -23,12 +23,10 @@ pub enum Method {
 
 impl Method {
     pub fn of(spec: &AppSpec) -> Self {
-        if spec.stack.is_some()
-            || spec
-                .volumes
-                .values()
-                .any(|volume| volume.class == VolumeClass::Local)
-        {
+        // A live migration takes the root disk along, and allows no other local volume.
+        let is_copied =
+            |volume: &Volume| volume.class == VolumeClass::Local && !spec.live_migration;
+        if spec.stack.is_some() || spec.data_volumes().values().any(is_copied) {
             Self::Copy
         } else if spec.live_migration {
             Self::Live

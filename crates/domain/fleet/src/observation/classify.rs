@@ -16,6 +16,7 @@ use super::{
     Workload,
 };
 use crate::observation::marks::{self, ANNOUNCED};
+use crate::root_disk::kept::KeptWorkload;
 use crate::store::rollout_record::{RolloutRecord, WorkloadRecord};
 
 pub(super) fn of_app(
@@ -128,7 +129,9 @@ pub(super) fn of_app(
                         .evacuated
                         .insert(workload.name.clone(), origin.clone());
                 }
-                if is_protected(instance) {
+                if let Some(kept) = instance.config.as_ref().and_then(KeptWorkload::of) {
+                    observation.kept.insert(workload.name.clone(), kept);
+                } else if is_protected(instance) {
                     observation.protected.insert(workload.name.clone());
                 }
                 if instance.ephemeral {

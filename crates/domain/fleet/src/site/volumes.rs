@@ -6,6 +6,7 @@ use domain_spec::app::place::Place;
 use domain_spec::app::{AppSpec, Volume, VolumeClass, is_volume_name, key};
 use domain_spec::stack::{self, SharedVolume};
 
+use crate::root_disk::carrier::is_root_disk;
 use crate::site::Site;
 use crate::store::{Fleet, Progress};
 use crate::unit::Unit;
@@ -83,7 +84,7 @@ impl Fleet {
                 .get(&spec.name)
                 .and_then(|record| record.resume_info());
             all.extend(
-                spec.volumes
+                spec.data_volumes()
                     .iter()
                     .map(|(key, volume): (&String, &Volume)| {
                         let default = info.and_then(|info| match volume.class {
@@ -136,7 +137,8 @@ impl Site {
                     let specs = [spec]
                         .into_iter()
                         .chain(self.fleet.settled_spec(&spec.name));
-                    let mut declared = specs.filter_map(|spec| spec.volumes.get(&one.volume));
+                    let mut declared =
+                        specs.filter_map(|spec| spec.data_volumes().get(&one.volume).cloned());
                     one.place == Place::FIRST
                         && declared
                             .any(|declared| declared.pool.iter().all(|pool| *pool == one.pool))
@@ -225,7 +227,7 @@ impl Site {
                 .then(|| (MOUNT_PATH.to_owned(), path.clone()))
         };
         let of_pool = volume_config::of_pool(&volume.pool, &self.facts)
-            .filter(|(key, _)| !volume.config.contains_key(key));
+            .filter(|(key, _)| !volume.config.contains_key(key) && !is_root_disk(&volume.name));
         path().into_iter().chain(of_pool).collect()
     }
 

@@ -187,13 +187,19 @@ pub struct FailureRecord {
     /// Whether changed files have failed in a running workload, which has its previous files again.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub is_reload: bool,
+    /// Whether new settings of a workload that keeps its root disk have failed.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub is_edit: bool,
 }
 
 impl RolloutRecord {
     /// Returns the image, as the user wrote it, with which the last rollout has failed. A failed reload says nothing
     /// about the image.
     pub fn failed_image(&self) -> Option<&str> {
-        let failure = self.failure.as_ref().filter(|failure| !failure.is_reload)?;
+        let failure = self
+            .failure
+            .as_ref()
+            .filter(|failure| !failure.is_reload && !failure.is_edit)?;
         Some(&failure.image)
     }
 

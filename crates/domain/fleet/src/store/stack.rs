@@ -29,7 +29,7 @@ impl Fleet {
     pub fn has_volumes(&self, stack: &str) -> bool {
         let own = self.stack(stack).and_then(|entry| entry.spec.as_ref());
         let mut apps = self.apps_of(stack).filter_map(|(_, record)| record.spec());
-        own.is_some_and(|own| !own.volumes.is_empty()) || apps.any(|spec| !spec.volumes.is_empty())
+        own.is_some_and(|own| !own.volumes.is_empty()) || apps.any(|spec| spec.has_data())
     }
 
     /// Returns the apps of a stack. An app that is leaving the stack is included until its rollout or destroy ends.

@@ -4,8 +4,10 @@ use domain_fleet::data::lineage;
 use domain_fleet::data::matching::{Certainty, match_volumes};
 use domain_fleet::data::point::{Images, PointKind};
 use domain_fleet::moves::restore::Restore;
+use domain_fleet::root_disk::carrier::is_root_disk;
 use domain_fleet::site::Site;
 use domain_fleet::volume_copy::{DATA_ID, RESTORED_FROM, Source};
+use domain_spec::app::AppSpec;
 use domain_spec::app::key;
 
 use super::RestoreRequest;
@@ -28,6 +30,15 @@ impl RestoreRequest {
         pairs.retain(|(new, origin)| {
             origin.is_some() || needs_all || live.iter().all(|one| one.name != new.name)
         });
+        let blank = pairs
+            .iter()
+            .filter(|(new, origin)| origin.is_none() && is_root_disk(&new.name));
+        reasons.extend(blank.map(|(new, _)| {
+            format!(
+                "{} has no data for {}, and a root disk can't start empty",
+                self.point, new.name
+            )
+        }));
         pairs.sort_by(|one, other| one.0.name.cmp(&other.0.name));
         let origins = pairs
             .iter()
@@ -192,7 +203,12 @@ impl RestoreRequest {
         let mut kept = site.wanted_volumes(&self.unit);
         kept.retain(|one| !self.is_chosen(&one.into()));
         images.retain(|app, _| {
+            // A kept root disk needs no image.
             current.contains_key(app)
+                && !site
+                    .fleet
+                    .settled_spec(app)
+                    .is_some_and(AppSpec::keeps_root_disk)
                 && kept.iter().all(|one| one.config.get(key::APP) != Some(app))
         });
         for (app, image) in &mut images {

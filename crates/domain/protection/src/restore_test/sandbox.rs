@@ -17,6 +17,7 @@ use domain_spec::app::keys::EVACUATE;
 use domain_spec::app::mount::is_within;
 use domain_spec::app::oci::raw_lxc;
 use domain_spec::app::place::Place;
+use domain_spec::app::root_disk::ROOT_DISK;
 use domain_spec::app::{AppSpec, Extension, KEY_PREFIX, Replicas, key};
 use domain_spec::bridge_name;
 use domain_spec::service::stable_hash;
@@ -74,6 +75,8 @@ pub struct TestApp {
     pub spec: AppSpec,
     pub context: RenderContext,
     pub rendered: Rendered,
+    /// The pool and the name of the temporary volume that is its root disk, if the app keeps one.
+    pub root_disk: Option<(String, String)>,
     /// The path of its hosts file, if it is in a stack.
     pub hosts_path: Option<&'static str>,
 }
@@ -223,7 +226,18 @@ impl Sandbox<'_> {
             (EVACUATE, "force-stop"),
         ]));
         rendered.description = Helper::RestoreTest.description(&live.name);
+        let disk = live.volume_name(&Place::FIRST, ROOT_DISK);
+        let disk = copy
+            .volumes
+            .iter()
+            .position(|source| source.name == disk && live.keeps_root_disk());
         TestApp {
+            root_disk: disk.map(|index| {
+                (
+                    copy.volumes[index].pool.clone(),
+                    copy.name(Role::Scratch, index),
+                )
+            }),
             instance: spec.workload_name(&Place::FIRST, 0),
             hosts_path: live.stack.is_some().then(|| hosts::path(&spec)),
             app: live.name,

@@ -15,6 +15,7 @@ pub use lan::{DeclaredLan, DeclaredLanNetwork};
 pub use mount::{DeclaredMount, DeclaredTmpfs};
 pub use networking::DeclaredNetworking;
 pub use reload::DeclaredReload;
+pub use root_disk::DeclaredRootDisk;
 pub use share::DeclaredShare;
 pub use stack::is_host_name;
 
@@ -35,6 +36,7 @@ pub mod paths;
 pub mod process;
 mod protection;
 mod reload;
+mod root_disk;
 pub mod secrets;
 pub mod service;
 mod share;
@@ -67,6 +69,7 @@ pub struct Declared {
     pub health: Given<DeclaredHealth>,
     pub service: Given<DeclaredService>,
     pub volumes: Given<BTreeMap<String, Given<DeclaredVolume>>>,
+    pub root_disk: Given<DeclaredRootDisk>,
     pub placement: Given<DeclaredPlacement>,
     pub live_migration: Given<bool>,
     /// The names in `secrets_wo`. The values stay out of this struct.
@@ -258,6 +261,7 @@ impl Declared {
         check_address::check_one_workload(self, r#type, replicas, &mut issues);
         let service = service::read(&self.service, r#type, &mut issues);
         let volumes = volume::read(self, r#type, &mut issues);
+        let root_disk = root_disk::read(self, r#type, replicas, image.as_ref(), &mut issues);
         exclusive::check(self, r#type, replicas, &mut issues);
         let placement = kind::read_placement(self, &mut issues);
         let live_migration = kind::read_live_migration(self, &mut issues);
@@ -312,6 +316,7 @@ impl Declared {
                 protection: protection?,
                 devices_everywhere: devices_everywhere?,
                 networking: networking?,
+                root_disk: root_disk?,
             })
         };
         (spec(), issues)

@@ -13,6 +13,7 @@ use super::{
 };
 use crate::app::networking::Networking;
 use crate::app::reload::Reload;
+use crate::app::root_disk::RootDisk;
 use crate::app::share::{Login, Share};
 use crate::image::{Image, Track};
 use crate::value::hex::hex;
@@ -40,6 +41,7 @@ impl AppSpec {
             has_own_bridge,
             is_isolated,
             networking,
+            root_disk,
             // A change of these fields starts no new generation.
             name: _,
             replicas: _,
@@ -50,7 +52,9 @@ impl AppSpec {
             protection: _,
             devices_everywhere: _,
         } = self;
-        let required = (r#type, hashed_image(image), workload, hashed_health(health));
+        // The image of a kept root disk counts only at the creation.
+        let image = root_disk.is_none().then(|| hashed_image(image));
+        let required = (r#type, image, workload, hashed_health(health));
         let optional = Optional {
             volumes,
             placement: placement.as_ref().and_then(hashed_placement),
@@ -70,6 +74,7 @@ impl AppSpec {
             has_own_bridge: *has_own_bridge,
             is_isolated: *is_isolated,
             networking: networking.hashed(),
+            root_disk: *root_disk,
         };
         // Serialising maps with string keys can't fail, and a BTreeMap has the same order on every machine.
         let mut text = serde_json::to_string(&required).unwrap_or_default();
@@ -128,6 +133,8 @@ struct Optional<'a> {
     is_isolated: bool,
     #[serde(skip_serializing_if = "Networking::is_default")]
     networking: Networking,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    root_disk: Option<RootDisk>,
 }
 
 fn hashed_image(image: &Image) -> Image {

@@ -151,6 +151,13 @@ impl AppSpec {
                     ..plain("files.*.write_once")
                 },
             ),
+            (
+                self.keeps_root_disk(),
+                Setting {
+                    since: "0.4.0",
+                    ..plain("root_disk")
+                },
+            ),
             (self.member().is_some(), plain("placement.member")),
             (self.allows_stop(), plain("placement.allow_stop")),
             (self.stack.is_some(), plain("stack")),

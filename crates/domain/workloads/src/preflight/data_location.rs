@@ -140,6 +140,7 @@ mod tests {
             size: None,
             owner: None,
             is_new: false,
+            is_detached: false,
         }
     }
 

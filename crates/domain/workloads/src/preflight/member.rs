@@ -26,11 +26,14 @@ pub(super) fn check_exists(spec: &AppSpec, observation: &Observation) -> Option<
 
 /// Reports an issue if the app's volumes are local, and not on `placement.member`.
 pub fn check_data_stays(spec: &AppSpec, observation: &Observation) -> Option<Issue> {
-    let member = spec.member().filter(|_| !spec.volumes.is_empty())?;
+    let member = spec
+        .member()
+        .filter(|_| spec.has_data() && !spec.live_migration)?;
+    let declared = spec.data_volumes();
     let volumes = observation
         .volumes
         .iter()
-        .filter(|seen| spec.volumes.contains_key(&seen.volume));
+        .filter(|seen| declared.contains_key(&seen.volume));
     let volumes = volumes.filter(|seen| observation.has_place(&seen.place, spec.replicas));
     let other =
         { volumes }.find_map(|seen| seen.member.as_deref().filter(|other| *other != member))?;

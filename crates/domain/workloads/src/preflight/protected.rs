@@ -1,5 +1,5 @@
-//! Refuses a rollout that would delete a protected workload or stop an ephemeral one. Only users set
-//! `security.protection.delete`. The provider never does.
+//! Refuses a rollout that would delete a protected workload or stop an ephemeral one. The provider
+//! sets `security.protection.delete` only on a kept root disk, which doesn't count here.
 
 use domain_fleet::observation::{Observation, Workload};
 use domain_spec::app::keys::PROTECTION;
@@ -13,7 +13,8 @@ use crate::rollout::resize::can_keep_workload;
 pub(super) fn check(spec: &AppSpec, observation: &Observation, issues: &mut Vec<Issue>) {
     let declared = spec.hash();
     let goes = |one: &&Workload| {
-        let stays = can_keep_workload(spec, &declared, observation, one)
+        let stays = (spec.keeps_root_disk()
+            || can_keep_workload(spec, &declared, observation, one))
             && observation.has_place(&one.place, spec.replicas);
         !stays && observation.protected.contains(&one.name)
     };

@@ -62,6 +62,7 @@ fn data_volume(pool: &str, member: &str) -> ObservedVolume {
         size: None,
         owner: None,
         is_new: false,
+        is_detached: false,
     }
 }
 

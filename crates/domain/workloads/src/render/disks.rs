@@ -29,7 +29,7 @@ pub(super) fn volumes(
     volumes: &[AttachedVolume],
     target: &Target,
 ) {
-    for attached in volumes {
+    for attached in volumes.iter().filter(|one| !one.is_root_disk()) {
         let is_new = attached
             .owner_change
             .as_ref()

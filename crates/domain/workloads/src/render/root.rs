@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use domain_fleet::volume_config;
 use domain_spec::app::device::Devices;
 use domain_spec::app::{AppSpec, VolumeClass};
 
@@ -9,7 +10,28 @@ use domain_spec::app::{AppSpec, VolumeClass};
 ///
 /// Returns `None` if a profile has a root disk, unless the app has replicated volumes. Such an app gets a copy of the
 /// profile's disk device in `pool`, because a local root disk would tie the workload to one member.
+/// A kept root disk always gets a device of its own, with the declared size.
 pub fn root_disk(
+    spec: &AppSpec,
+    of_profiles: &Devices,
+    pool: &str,
+) -> Option<(String, BTreeMap<String, String>)> {
+    let added = added_root(spec, of_profiles, pool);
+    let Some(kept) = spec.root_disk else {
+        return added;
+    };
+    let mut declared = spec
+        .workload
+        .devices
+        .clone()
+        .into_iter()
+        .chain(of_profiles.clone());
+    let (name, mut device) = added.or_else(|| declared.find(|(_, device)| is_root(device)))?;
+    device.extend(kept.size.map(volume_config::size));
+    Some((name, device))
+}
+
+fn added_root(
     spec: &AppSpec,
     of_profiles: &Devices,
     pool: &str,

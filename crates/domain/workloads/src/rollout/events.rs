@@ -10,6 +10,7 @@ use domain_spec::value::moment::Moment;
 
 use crate::rollout::inputs::Inputs;
 use crate::rollout::reload::{Action, ReloadStep};
+use crate::rollout::root_disk::{DiskAction, DiskStep};
 use crate::rollout::step::{DeleteReason, Step};
 
 /// Adds the events of a decision: a new failure, and the first of its `steps` that a user would notice.
@@ -27,6 +28,8 @@ pub fn record_decision(
     {
         let text = if failure.is_reload {
             format!("the reload of {} has failed", failure.candidate)
+        } else if failure.is_edit {
+            format!("the change of {} has failed", failure.candidate)
         } else {
             format!("{} has failed", failure.candidate)
         };
@@ -76,16 +79,19 @@ fn describe(inputs: &Inputs<'_>, step: &Step) -> Option<(EventKind, String, Stri
             place,
             name,
             member,
+            volumes,
             ..
         } => {
             let on = member
                 .iter()
                 .map(|member| format!(" on {member}"))
                 .collect::<String>();
-            let text = format!(
-                "create {name}{on} from {}",
+            let source = if volumes.iter().any(|one| one.is_root_disk()) {
+                "the kept root disk"
+            } else {
                 inputs.spec.image.reference.as_str()
-            );
+            };
+            let text = format!("create {name}{on} from {source}");
             let before = seen.workloads.iter().rfind(|one| one.place == *place);
             match (before, before.and_then(|one| inputs.relocation(one))) {
                 (_, Some(relocation)) => (EventKind::Move, text, relocation.reason.clone()),
@@ -104,6 +110,15 @@ fn describe(inputs: &Inputs<'_>, step: &Step) -> Option<(EventKind, String, Stri
             action: Action::Write { .. },
             ..
         }) => (EventKind::Rollout, step.to_string(), cause()),
+        Step::RootDisk(DiskStep {
+            name,
+            action: DiskAction::Edit { .. },
+            ..
+        }) => (
+            EventKind::Rollout,
+            format!("change the settings of {name}"),
+            cause(),
+        ),
         Step::Migrate {
             name, to, reason, ..
         } => (
@@ -117,7 +132,11 @@ fn describe(inputs: &Inputs<'_>, step: &Step) -> Option<(EventKind, String, Stri
             let reason = match work.stop_of(workload).map(|stop| &stop.by) {
                 Some(StopCause::Person(person)) => format!("{person} had stopped it"),
                 Some(StopCause::Itself) => with_code("it had ended by itself"),
-                Some(StopCause::Rollout) if work.must_restart(workload) => cause(),
+                Some(StopCause::Rollout)
+                    if work.must_restart(workload) || inputs.is_edited(workload) =>
+                {
+                    cause()
+                }
                 Some(StopCause::Rollout) if work.stop_of(workload)?.revision != work.revision => {
                     "it was stopped on purpose".to_owned()
                 }

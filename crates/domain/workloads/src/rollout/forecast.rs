@@ -12,7 +12,7 @@ use domain_spec::value::moment::Moment;
 
 use crate::rollout::memory::Memory;
 use crate::rollout::reload::{Action, ReloadStep};
-use crate::rollout::step::{Step, StepOutput};
+use crate::rollout::step::{AttachedVolume, Step, StepOutput};
 use crate::rollout::{Inputs, Next, decide, to_probe};
 
 /// Stops a simulation that never converges. An app has at most 999 replicas, and each needs only a few passes.
@@ -177,6 +177,9 @@ impl Simulation<'_> {
     /// Returns the plan's line for a step, or `None` for a bookkeeping step.
     fn describe(&self, step: &Step) -> Option<String> {
         match step {
+            Step::Create { volumes, .. } if volumes.iter().any(AttachedVolume::is_root_disk) => {
+                Some(format!("{step} with the kept root disk"))
+            }
             Step::Create { .. } => Some(format!(
                 "{step} from {}",
                 self.start.spec.image.reference.as_str()
@@ -188,6 +191,7 @@ impl Simulation<'_> {
             Step::CreateVolume { .. }
             | Step::ResizeVolume { .. }
             | Step::Reload(_)
+            | Step::RootDisk(_)
             | Step::DeleteVolume(_)
             | Step::Stop { .. }
             | Step::ReleaseAddresses { .. }
@@ -243,6 +247,7 @@ impl Simulation<'_> {
                 size: declared.size,
                 owner: None,
                 is_new: false,
+                is_detached: false,
             }),
             Step::ResizeVolume { name, size, .. } => {
                 let mut volumes = self.observation.volumes.iter_mut();
@@ -259,6 +264,7 @@ impl Simulation<'_> {
                     }
                 };
             }
+            Step::RootDisk(step) => step.simulate(self.start.spec, &mut self.observation),
             Step::DeleteVolume(gone) => self.observation.volumes.retain(|one| one != gone),
             Step::Stop { name, .. } => {
                 self.change(name, |workload| workload.status = Status::Stopped);

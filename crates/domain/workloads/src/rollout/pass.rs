@@ -11,6 +11,7 @@ mod per_node;
 mod power;
 mod reload;
 mod resize;
+mod root_disk;
 mod service;
 mod surplus;
 
@@ -68,6 +69,7 @@ impl<'a> Pass<'a> {
     /// that upgrade one machine at a time.
     fn one_at_a_time(&self) -> Decision {
         self.handle_failed_trials()
+            .or_else(|| self.first_slot(Self::settle_root_disk))
             .or_else(|| self.first_slot(Self::finish_reload))
             .or_else(|| self.first_slot(Self::recover))
             .or_else(|| self.first_slot(Self::stop_conflicting))
@@ -223,6 +225,9 @@ impl<'a> Pass<'a> {
         let Slot::Outdated(serving) = slot else {
             return None;
         };
+        if let Some(decision) = self.upgrade_kept(serving) {
+            return Some(decision);
+        }
         let in_place = match self.relocation(serving) {
             Some(relocation) => self.migrate_machine(serving, relocation),
             None if self.work.must_restart(serving) || self.is_apart_from_volumes(serving) => None,

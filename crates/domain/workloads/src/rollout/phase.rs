@@ -122,6 +122,9 @@ fn of_slot(slot: &Slot<'_>, spec: &AppSpec, work: &RolloutRecord) -> Phase {
         Slot::Reloading { workload, .. } if workload.status != Status::Running => Phase::Degraded,
         Slot::Reloading { .. } => Phase::Soaking,
         Slot::Leftovers(_) => Phase::Draining,
+        Slot::Unclaimed(_) => Phase::Starting,
+        // The agent repairs only a degraded app after a failed apply.
+        Slot::Reverting(_) => Phase::Degraded,
         Slot::StaleCandidate(_) => Phase::Reverting,
         Slot::Outdated(workload) if workload.status == Status::Stopped => Phase::Degraded,
         Slot::Outdated(_) if declared_image_failed(spec, work) => Phase::Reverted,

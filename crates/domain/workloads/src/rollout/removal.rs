@@ -9,6 +9,7 @@ use domain_spec::app::AppSpec;
 use domain_spec::app::place::Place;
 
 use super::grace::grace_period;
+use super::root_disk::DiskAction;
 use crate::rollout::pass::recorded;
 use crate::rollout::step::{DeleteReason, Step};
 use crate::rollout::{Decision, Next, PROBE_INTERVAL};
@@ -34,6 +35,14 @@ pub fn decide(
     let routes = routes::removals(observation);
     let steps: Vec<Step> = if !routes.is_empty() {
         vec![Step::Forward { routes }]
+    } else if let [only] = live[..]
+        && spec.keeps_root_disk()
+        && only.ever_started
+        && !observation.kept.contains_key(&only.name)
+        && !work.is_pending_delete(only)
+    {
+        // An interrupted apply has not claimed the disk yet.
+        vec![DiskAction::claim(spec, only).of(only)]
     } else if !live.is_empty() {
         live.iter()
             .for_each(|workload| record.mark_pending_delete(workload));
@@ -168,6 +177,7 @@ mod tests {
                 size: None,
                 owner: None,
                 is_new: false,
+                is_detached: false,
             }
         };
         let pool_of = |name: &str| (name == "data").then(|| "local".to_owned());

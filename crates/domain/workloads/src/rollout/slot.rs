@@ -1,6 +1,8 @@
 //! Classifies the workloads at each place into one state, the [`Slot`]. The state can be derived from Incus alone, so a
 //! rollout can resume after its record is lost.
 
+mod trial;
+
 use std::collections::BTreeMap;
 
 use domain_fleet::observation::{Probe, Status, Workload};
@@ -57,6 +59,10 @@ pub enum Slot<'a> {
         /// `None` if another process began the reload.
         trial: Option<Trial>,
     },
+    /// The app keeps its root disk, and the workload isn't marked yet.
+    Unclaimed(&'a Workload),
+    /// The workload has edited settings that have failed, or are no longer declared.
+    Reverting(&'a Workload),
     /// The candidate was created from an earlier spec.
     StaleCandidate(&'a Workload),
     /// The only workload was created from an earlier spec, or has a volume that is too small.
@@ -120,7 +126,15 @@ pub fn all<'a>(inputs: &Inputs<'a>) -> Vec<(Place, Slot<'a>)> {
 impl<'a> Inputs<'a> {
     fn slot(&self, place: &Place, here: Vec<&'a Workload>) -> Slot<'a> {
         let is_moving = here.iter().any(|one| one.status == Status::Moving);
-        match self.classify(place, here) {
+        let only = here.first().copied().filter(|_| here.len() == 1);
+        let slot = self.classify(place, here);
+        if let Some(first) = only
+            .filter(|_| !is_moving)
+            .and_then(|one| self.slot_of_disk(one, &slot))
+        {
+            return first;
+        }
+        match slot {
             slot @ (Slot::Converged | Slot::Skipped) => slot,
             slot if self.work.is_stopped => match slot {
                 // The workload of an exclusive app shows where its data is.
@@ -372,7 +386,8 @@ impl<'a> Inputs<'a> {
         // A workload whose trial is open in the rollout record isn't proven: checks may have paused since its stamp.
         let alone_and_sustained = serving.is_none()
             && has_min_healthy_time(candidate, self.spec, self.now)
-            && !self.work.is_on_trial(candidate);
+            && !self.work.is_on_trial(candidate)
+            && !self.is_edited(candidate);
         if self.memory.steps.exited.contains(&candidate.name) {
             return self.classify_exited(candidate, alone_and_sustained, on_trial);
         }
@@ -436,35 +451,6 @@ impl<'a> Inputs<'a> {
     /// Whether a stopped workload may yet start: it has never run, or another process may be starting it right now.
     fn may_be_starting(&self, workload: &Workload) -> bool {
         !workload.ever_started || self.was_found_stopped(workload)
-    }
-
-    fn trial_of(&self, candidate: &Workload) -> Trial {
-        let probe = self.probe(candidate);
-        if let Some(Probe::Unfit(why)) = probe {
-            return Trial::Failed(why.clone());
-        }
-        let is_sustained = has_min_healthy_time(candidate, self.spec, self.now)
-            && !self.has_stale_stamp(candidate);
-        if is_sustained && probe == Some(&Probe::Healthy) {
-            return Trial::Passed;
-        }
-        let health = &self.spec.health;
-        let healthy_by = self.trial_start(candidate).plus(health.healthy_deadline);
-        if self.now < healthy_by {
-            return Trial::Running { healthy_by };
-        }
-        let seen = match probe {
-            Some(Probe::Unhealthy(why) | Probe::Unfit(why)) => {
-                format!("; the last check said: {why}")
-            }
-            Some(Probe::Healthy) => "; it is healthy at the moment".to_owned(),
-            None => String::new(),
-        };
-        Trial::Failed(format!(
-            "it was not healthy for {} without a break within {}{seen}",
-            domain_spec::value::duration::format(health.min_healthy_time),
-            domain_spec::value::duration::format(health.healthy_deadline),
-        ))
     }
 }
 

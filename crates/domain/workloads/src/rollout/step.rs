@@ -9,11 +9,13 @@ use domain_fleet::observation::network::Nic;
 use domain_fleet::observation::{ObservedVolume, Workload};
 use domain_spec::app::oci::exit::ExitCode;
 use domain_spec::app::place::Place;
+use domain_spec::app::root_disk::ROOT_DISK;
 use domain_spec::app::{AppSpec, Owner, Volume};
 use domain_spec::value::moment::Moment;
 
 use super::grace::Grace;
 use super::reload::ReloadStep;
+use super::root_disk::DiskStep;
 use crate::service::check_proxy::CheckProxy;
 use crate::service::routes::Route;
 
@@ -83,6 +85,8 @@ pub enum Step {
     },
     /// Change files in a workload, or keep or revert such a change.
     Reload(ReloadStep),
+    /// Claim the root disk of a workload, or change that workload in place.
+    RootDisk(DiskStep),
     /// Delete a storage volume of a destroyed app.
     DeleteVolume(ObservedVolume),
     /// Stop a workload without deleting it.
@@ -158,7 +162,7 @@ pub enum Step {
     },
     /// Read the exit code of a stopped OCI container, before a start or a delete erases it.
     ReadExitCode { name: String },
-    /// Stop a workload and delete it.
+    /// Stop a workload and delete it. A kept root disk stays, like a volume.
     Delete {
         place: Place,
         generation: u64,
@@ -198,6 +202,7 @@ impl Step {
             | Step::ResizeVolume { .. }
             | Step::SetSpecHash { .. }
             | Step::Reload(_)
+            | Step::RootDisk(_)
             | Step::DeleteVolume(_)
             | Step::Stop { .. }
             | Step::ReleaseAddresses { .. }
@@ -231,6 +236,8 @@ pub enum StepOutput {
     Unreachable(Vec<String>),
     /// A reload command has failed for this reason.
     ReloadFailed(String),
+    /// Incus has refused the new settings of a workload for this reason.
+    Refused(String),
 }
 
 /// A storage volume to attach to a workload.
@@ -243,6 +250,12 @@ pub struct AttachedVolume {
     pub pool: String,
     /// The owner to set when the workload starts.
     pub owner_change: Option<OwnerChange>,
+}
+
+impl AttachedVolume {
+    pub fn is_root_disk(&self) -> bool {
+        self.volume == ROOT_DISK
+    }
 }
 
 /// A new owner for the top folder of a volume.
@@ -358,6 +371,7 @@ impl fmt::Display for Step {
                 write!(formatter, "{name}: keep as up to date")
             }
             Step::Reload(step) => step.fmt(formatter),
+            Step::RootDisk(step) => step.fmt(formatter),
             Step::Migrate { place, .. } => write!(formatter, "{place}: migrate to another member"),
             Step::PinAddress { name, .. } => write!(formatter, "{name}: pin the address"),
             Step::SetCheckProxy { name, proxy, .. } => {

@@ -11,6 +11,7 @@ use domain_spec::app::oci::exit::ExitCode;
 use domain_spec::app::place::Place;
 use domain_spec::value::moment::Moment;
 
+use super::root_disk::{DiskAction, DiskStep, Edits};
 use crate::rollout::reload::Attempts;
 use crate::rollout::step::{Step, StepOutput};
 
@@ -57,6 +58,7 @@ pub struct StepResults {
     /// The grace periods of the workloads that were killed, by instance name.
     killed: BTreeMap<String, Duration>,
     pub reloads: Attempts,
+    pub(super) edits: Edits,
 }
 
 /// A create that failed and left no instance.
@@ -147,7 +149,21 @@ impl StepResults {
     /// Records a step that has succeeded.
     pub fn record_success(&mut self, step: &Step, output: StepOutput) {
         match step {
-            Step::Create { name, .. } | Step::Start { name, .. } => self.record_start(name),
+            Step::Create { name, .. } => {
+                self.edits.created.insert(name.clone());
+                self.record_start(name);
+            }
+            Step::Start { name, .. } => self.record_start(name),
+            // The failures of the new settings say nothing about the previous ones.
+            Step::RootDisk(DiskStep {
+                name,
+                action: DiskAction::Revert,
+                ..
+            }) => {
+                self.started.remove(name);
+                self.exited.remove(name);
+                self.failed_starts.remove(name);
+            }
             Step::Migrate { name, .. } => {
                 self.migrated.insert(name.clone());
             }
@@ -175,6 +191,7 @@ impl StepResults {
                 self.reloads.record(step, Some(reason));
             }
             (Step::Reload(step), _) => self.reloads.record(step, None),
+            (Step::RootDisk(step), output) => self.edits.record(step, output),
             (_, StepOutput::Unreachable(names)) => self.unreachable.extend(names),
             _ => {}
         }
@@ -255,6 +272,7 @@ impl StepResults {
             Step::Create { name, place, .. } => {
                 let failed = (place.clone(), error.to_owned());
                 self.failed_creates.insert(name.clone(), failed);
+                self.edits.created.insert(name.clone());
             }
             Step::Start { name, .. } => self.record_failed_start(name, error),
             // A log that can't be read must not delay a start.

@@ -153,6 +153,7 @@ fn fixture_with(beside: &str, words: &str) -> Fixture {
                 size: Some(1 << 30),
                 owner: None,
                 is_new: false,
+                is_detached: false,
             }),
             ["unmade", place, generation] => {
                 there.trial(place, generation, "0s", REVISION);
@@ -213,6 +214,7 @@ impl Fixture {
             error: "it ended by itself".to_owned(),
             at: NOW,
             is_reload: false,
+            is_edit: false,
         });
     }
 
@@ -339,6 +341,7 @@ fn earlier_failure(image: &str) -> FailureRecord {
         error: String::new(),
         at: NOW,
         is_reload: false,
+        is_edit: false,
     }
 }
 

@@ -167,7 +167,7 @@ fn for_slot(inputs: &Inputs<'_>, place: &Place, slot: &Slot<'_>) -> Option<Wait>
             format!("{}, which is out of reach", one.name_and_member())
         }
         Slot::Missing | Slot::Pending => format!("a workload for {place}"),
-        Slot::Outdated(one) => format!("the update of {}", one.name),
+        Slot::Outdated(one) | Slot::Unclaimed(one) => format!("the update of {}", one.name),
         Slot::Stopped { workload, .. }
             if workload.ever_started && inputs.work.is_on_trial(workload) =>
         {
@@ -182,7 +182,7 @@ fn for_slot(inputs: &Inputs<'_>, place: &Place, slot: &Slot<'_>) -> Option<Wait>
         Slot::OldStillRunning(one) => format!("the stop of {}", one.name),
         Slot::StaleCandidate(one) => format!("the removal of {}", one.name),
         Slot::Leftovers(all) => format!("the removal of {}", all.first()?.name),
-        Slot::Failed { .. } => format!("the rollback of {place}"),
+        Slot::Failed { .. } | Slot::Reverting(_) => format!("the rollback of {place}"),
     }))
 }
 

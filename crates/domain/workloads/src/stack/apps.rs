@@ -207,7 +207,7 @@ pub fn preflight(
     let mut data = seen
         .volumes
         .iter()
-        .filter(|one| spec.volumes.contains_key(&one.volume));
+        .filter(|one| spec.data_volumes().contains_key(&one.volume));
     if !seen.members.is_empty()
         && !seen
             .members

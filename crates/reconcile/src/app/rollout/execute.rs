@@ -7,12 +7,14 @@ mod owners;
 mod power;
 mod released;
 mod reload;
+mod root_disk;
 mod shares;
 pub(crate) mod unguarded;
 
 use std::collections::BTreeMap;
 
 use domain_fleet::observation::network::Nic;
+use domain_fleet::root_disk::carrier::is_root_disk;
 use domain_fleet::store::private_network::Lease;
 use domain_protection::lost::{self, OnLoss};
 use domain_spec::app::device::address::split_addresses;
@@ -74,11 +76,14 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
             let (post, files) =
                 template.post(place, *generation, name, volumes, nic.as_ref(), cards);
             let starts = post.start;
-            let request = instance::create(project, &post);
-            let request = member
-                .iter()
-                .fold(request, |request, member| request.target(member));
-            fence.finish(request).await?;
+            let member = member.as_deref();
+            if template.spec.keeps_root_disk() {
+                root_disk::create(template, post, member, volumes).await?;
+            } else {
+                fence
+                    .finish(on(instance::create(project, &post), member))
+                    .await?;
+            }
             // If the workload was created stopped, write its files and then start it.
             if !starts {
                 provision(fence, template.spec, template.render, name, &files).await?;
@@ -124,6 +129,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
                 .await?;
         }
         Step::Reload(step) => return Box::pin(reload::execute(template, step)).await,
+        Step::RootDisk(step) => return root_disk::execute(template, step).await,
         Step::DeleteVolume(seen) => {
             delete_volume(fence, &seen.pool, &seen.name, seen.member.as_deref()).await?;
         }
@@ -228,6 +234,13 @@ pub(crate) async fn delete_volume(
     name: &str,
     member: Option<&str>,
 ) -> Result<(), Error> {
+    if is_root_disk(name) {
+        return Box::pin(crate::root_disk::delete(
+            fence,
+            Location { pool, name, member },
+        ))
+        .await;
+    }
     let request = volume::delete(pool, name).project(&fence.cluster().project);
     match fence.send(on(request, member)).await {
         Err(Error::Incus(error)) if error.is_not_found() || error.is_interrupted() => Ok(()),

@@ -9,6 +9,7 @@ use domain_fleet::store::rollout_record::RolloutRecord;
 use domain_fleet::store::rollout_record::kill::Kill;
 use domain_fleet::unit::Unit;
 use domain_spec::app::place::Place;
+use domain_spec::app::root_disk::ROOT_DISK;
 use domain_spec::app::{AppType, Volume};
 use domain_workloads::rollout::phase::Phase;
 use domain_workloads::rollout::{Decision, Next, removal};
@@ -99,7 +100,7 @@ impl Rollout<'_> {
             ))
         })
         .await?;
-        if !self.spec.volumes.is_empty() {
+        if self.spec.has_data() {
             retry_transient(|| {
                 Box::pin(protection::lifecycle::after_destroy(
                     self.context,
@@ -156,7 +157,12 @@ impl Removal {
             .unclear
             .retain(|name| !work.abandoned.contains(name));
         if let Some(declared) = &self.volumes {
-            let pool_of = |volume: &str| cluster.pool_of(declared.get(volume)?).map(str::to_owned);
+            // A profile may have chosen the pool of the root disk.
+            let pool_of = |volume: &str| {
+                cluster
+                    .pool_of(declared.get(volume).filter(|_| volume != ROOT_DISK)?)
+                    .map(str::to_owned)
+            };
             let seen = observe::volumes(cluster, app).await?;
             (observation.volumes, self.copies) = removal::split_off_copies(seen, pool_of);
         }

@@ -1,6 +1,7 @@
 //! Reaches a volume on another member where Incus doesn't relay the request to its target: for SFTP, and for the
 //! volume's usage. Incus does relay every request about an instance, so a workload with the volume can stand in.
 
+use domain_fleet::root_disk::carrier::is_root_disk;
 use domain_spec::app::device::is_true;
 use incus::storage::copy;
 use incus::storage::volume::{self, Volume};
@@ -9,6 +10,7 @@ use incus::{instance, server};
 use super::Location;
 use crate::cluster::Cluster;
 use crate::error::Error;
+use crate::root_disk;
 
 /// A disk device that attaches a volume to an instance.
 struct Disk {
@@ -61,6 +63,9 @@ pub(super) async fn running_writer(
 
 /// Returns how many bytes a volume uses, or 0 if Incus doesn't say.
 pub(crate) async fn used_bytes(cluster: &Cluster, at: Location<'_>) -> Result<u64, Error> {
+    if is_root_disk(at.name) {
+        return root_disk::get(cluster, at).await?.used_bytes(cluster).await;
+    }
     let (client, project) = (&cluster.client, &cluster.project);
     let seen = client
         .send(at.aim(volume::get_with_state(project, at.pool, at.name)))

@@ -1,7 +1,7 @@
 //! The agent's backup job: backs up a clone of a snapshot, deletes old backups, and checks the repository.
 
 use domain_fleet::data::Activity;
-use domain_fleet::data::backup::stored::{self, ResticSummary, StoredBackup, short_id};
+use domain_fleet::data::backup::stored::{ResticSummary, StoredBackup, short_id};
 use domain_fleet::data::point::{Point, PointKind};
 use domain_fleet::operation::{self, Kind, Target};
 use domain_fleet::store::upload::Upload;
@@ -21,7 +21,7 @@ use crate::context::retry::retry_transient;
 use crate::context::{Context, clock};
 use crate::error::{Error, RolloutError, StoreError};
 use crate::protection::record;
-use crate::protection::restic::{Container, Device, Restic, disk};
+use crate::protection::restic::{Container, Restic};
 use crate::protection::snapshot::{self, Subject, log_leftover};
 use crate::store::note;
 use crate::{store, volume_copy};
@@ -155,7 +155,7 @@ impl Job<'_> {
         .await?;
         let point = subject.point(unit, PointKind::Backup);
         restic
-            .attach(self.clone_volumes(&mut subject, &point).await?)
+            .load(&self.clone_volumes(&mut subject, &point).await?)
             .await?;
         let mut new = StoredBackup {
             time: clock::rfc3339(point.at),
@@ -220,12 +220,12 @@ impl Job<'_> {
         Ok(stored)
     }
 
-    /// Takes the snapshot of `point`, clones it and deletes it. Returns the devices that mount the clones.
+    /// Takes the snapshot of `point`, clones it and deletes it. Returns the set of clones.
     async fn clone_volumes(
         &self,
         subject: &mut Subject,
         point: &Point,
-    ) -> Result<Vec<Device>, Error> {
+    ) -> Result<VolumeCopy, Error> {
         let Self { context, unit, .. } = *self;
         let (member, volumes) = (point.member.clone(), point.volumes.clone());
         let set = VolumeCopy {
@@ -261,14 +261,6 @@ impl Job<'_> {
         })
         .await?;
         log_leftover(unit, snapshot::prune(context, unit, &subject.volumes).await);
-        let disks = set.volumes.iter().enumerate().map(|(index, source)| {
-            disk(
-                &source.pool,
-                &set.name(Role::Backup, index),
-                &stored::backup_path(&source.name),
-                true,
-            )
-        });
-        result.map(|()| disks.collect())
+        result.map(|()| set)
     }
 }

@@ -11,10 +11,13 @@ use domain_protection::restore_test::{
 };
 use domain_spec::app::secret::redact;
 use domain_workloads::networking::hosts_file::stack_lines;
+use domain_workloads::render::Rendered;
+use domain_workloads::root_disk::Settings;
 use incus::instance::{self, InstancePost, Source};
 use tokio::time::{Instant, sleep};
 
 use crate::app::rollout::execute;
+use crate::app::volume::Location;
 use crate::cluster::Cluster;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
@@ -23,6 +26,7 @@ use crate::health::{self, ProbeTarget};
 use crate::hosts;
 use crate::protection::fetch;
 use crate::protection::restic::{Container, Restic};
+use crate::root_disk;
 use crate::volume_copy::on;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
@@ -105,21 +109,44 @@ pub(super) async fn start_and_check(fence: &Fence<'_>, sandbox: &Sandbox<'_>) ->
 
 async fn create(fence: &Fence<'_>, sandbox: &Sandbox<'_>, app: &TestApp) -> Result<(), Error> {
     let (name, rendered) = (&app.instance, &app.rendered);
-    let image = fetch::image(fence.context, sandbox.site, &app.app, &app.spec).await?;
-    let post = InstancePost {
-        r#type: app.spec.workload.kind.instance_type().to_owned(),
-        description: rendered.description.clone(),
-        config: rendered.config.clone(),
-        devices: rendered.devices.clone(),
-        profiles: rendered.profiles.clone(),
-        ..InstancePost::new(name, Source::Fingerprint(image.fingerprint.clone()))
-    };
-    fence
-        .finish(on(
-            instance::create(&fence.cluster().project, &post),
-            &sandbox.plan.copy.to,
-        ))
+    if let Some((pool, volume)) = &app.root_disk {
+        let Rendered {
+            description,
+            config,
+            devices,
+            profiles,
+            ..
+        } = rendered.clone();
+        let at = Location {
+            pool,
+            name: volume,
+            member: None,
+        };
+        root_disk::attach(
+            fence,
+            at,
+            name,
+            app.spec.workload.kind,
+            &Settings::new(description, config, devices, profiles),
+        )
         .await?;
+    } else {
+        let image = fetch::image(fence.context, sandbox.site, &app.app, &app.spec).await?;
+        let post = InstancePost {
+            r#type: app.spec.workload.kind.instance_type().to_owned(),
+            description: rendered.description.clone(),
+            config: rendered.config.clone(),
+            devices: rendered.devices.clone(),
+            profiles: rendered.profiles.clone(),
+            ..InstancePost::new(name, Source::Fingerprint(image.fingerprint.clone()))
+        };
+        fence
+            .finish(on(
+                instance::create(&fence.cluster().project, &post),
+                &sandbox.plan.copy.to,
+            ))
+            .await?;
+    }
     execute::provision(fence, &app.spec, &app.context, name, &rendered.files).await?;
     if let Some(path) = app.hosts_path {
         hosts::update(fence, name, path, &stack_lines(&sandbox.names())).await?;

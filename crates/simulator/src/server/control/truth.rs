@@ -86,7 +86,7 @@ impl Control {
                 name: name.clone(),
                 member: instance.location.clone(),
                 is_running: instance.power == Power::Running,
-                is_broken: instance.config.contains_key(super::instance::power::ENDS),
+                is_broken: instance.last_words().is_some(),
                 is_protected: is_on(&instance.config, "security.protection.delete"),
                 started_at: instance.last_used_at.clone(),
             })
@@ -101,6 +101,20 @@ impl Control {
         let volume =
             volumes.find(|volume| volume.name == name && volume.is_attached_to(instance))?;
         Some(volume.head.records.clone())
+    }
+
+    /// Returns the records on the root disk of an instance of the default project.
+    pub fn read_root_disk(&self, instance: &str) -> Option<BTreeSet<u64>> {
+        self.read_volume(instance, instance).or_else(|| {
+            Some(
+                self.0
+                    .state()
+                    .instances
+                    .get(&key("default", instance))?
+                    .records
+                    .clone(),
+            )
+        })
     }
 
     /// Returns the config of each profile whose name begins with `prefix`, by the rest of its name.

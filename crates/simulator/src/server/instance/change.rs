@@ -72,6 +72,7 @@ pub(in super::super) async fn patch(incus: &Incus, of: &Key, call: &Call) -> Han
 /// Replaces the configuration, devices and profiles. This is the only way to remove a device.
 pub(in super::super) fn put(incus: &Arc<Incus>, of: &Key, call: &Call) -> HandlerResult {
     let put: Put = call.json()?;
+    incus.state().instance(of)?.check_etag(call)?;
     let location = incus.state().instance(of)?.location.clone();
     let invalid =
         |refusal: ApiError| ApiError::new(400, format!("Invalid config: {}", refusal.text));
@@ -79,11 +80,13 @@ pub(in super::super) fn put(incus: &Arc<Incus>, of: &Key, call: &Call) -> Handle
     let job = job(of, location, "Updating instance");
     let (at, incus, of) = (Arc::clone(incus), Arc::clone(incus), of.clone());
     let work = |_| async move {
+        check_live_update(incus.state().instance(&of)?, &put.config)?;
         incus.state().instance(&of)?.lock_for("update")?;
         incus.work().await;
         incus.state().change(&of, |instance| {
             instance.busy = None;
             instance.config = put.config;
+            instance.config.retain(|_, value| !value.is_empty());
             instance.devices = put.devices;
             instance.profiles = put.profiles;
             instance.description = put.description;
@@ -92,6 +95,15 @@ pub(in super::super) fn put(incus: &Arc<Incus>, of: &Key, call: &Call) -> Handle
         Ok(Value::Null)
     };
     Ok(operation::begin(&at, job, work))
+}
+
+/// Incus 6.0.4 can't add memory to a virtual machine that runs.
+fn check_live_update(instance: &Instance, config: &Config) -> Result<(), ApiError> {
+    let changes_memory = instance.config.get("limits.memory") != config.get("limits.memory");
+    if changes_memory && instance.kind == "virtual-machine" && instance.power != Power::Stopped {
+        return Err(ApiError::new(500, "Failed updating memory limit"));
+    }
+    Ok(())
 }
 
 /// Renames an instance or moves it to another member.
@@ -249,7 +261,7 @@ pub(in super::super) fn delete(incus: &Arc<Incus>, of: &Key) -> HandlerResult {
         incus.work().await;
         send_event(&incus, "instance-deleted", &of);
         let mut state = incus.state();
-        state.instances.remove(&of);
+        state.remove_instance(&of);
         Ok(json!(null))
     };
     Ok(operation::begin(&at, job, work))

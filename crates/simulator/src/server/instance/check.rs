@@ -46,7 +46,7 @@ pub(super) fn order(state: &State, order: &AcceptedCreate) -> Result<(), ApiErro
                 instance.kind
             ));
         }
-        Origin::Image(_) | Origin::Nothing => {}
+        Origin::Image(_) | Origin::Nothing | Origin::Disk(_) => {}
     }
     let failed =
         |code, text: &str| ApiError::new(code, format!("Failed creating instance record: {text}"));

@@ -17,6 +17,7 @@ pub(super) fn fill(copy: &mut Instance, original: &Instance) {
         let entry = copy.devices.entry(name.clone());
         entry.or_insert_with(|| device.clone());
     }
+    copy.config.retain(|_, value| !value.is_empty());
     copy.set("volatile.apply_template", "copy");
     copy.kind.clone_from(&original.kind);
 }

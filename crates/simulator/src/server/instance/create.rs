@@ -12,6 +12,7 @@ use super::super::operation::{self, Job};
 use super::super::state::{Config, Devices, Key, State, key};
 use super::super::{Incus, image, member};
 use super::{Instance, check, copy, power};
+use crate::server::storage::root;
 
 /// The body of `POST /1.0/instances`.
 #[derive(Deserialize, Default)]
@@ -37,6 +38,7 @@ struct Source {
     source: String,
     /// The project of the instance to copy.
     project: String,
+    refresh: bool,
 }
 
 /// An accepted request, which the operation carries out.
@@ -54,14 +56,22 @@ pub(super) enum Origin {
     Image(String),
     /// An image that doesn't exist. If the request targets a member, Incus accepts the request but fails the operation.
     Missing,
+    /// An instance whose root disk has a volume.
+    Disk(root::copy::Order),
 }
 
 pub(in super::super) async fn create(incus: &Arc<Incus>, call: &Call) -> HandlerResult {
+    if call.header("content-type") == "application/octet-stream" {
+        return root::archive::import(incus, call);
+    }
     let post: Post = call.json()?;
     let order = order(&mut incus.state(), call, post)?;
     let (project, name) = order.of.clone();
     let location = order.instance.location.clone();
     member::reach(incus, &location).await?;
+    if let Origin::Disk(copy) = &order.image {
+        super::reach(incus, &copy.source).await?;
+    }
     let is_elsewhere = incus.state().is_elsewhere(&location);
     let job = Job {
         description: "Creating instance",
@@ -108,10 +118,11 @@ fn order(state: &mut State, call: &Call, post: Post) -> Result<AcceptedCreate, A
                 "" => project,
                 other => other,
             };
-            let original = state.instance(&key(home, &post.source.source))?;
-            copy::fill(&mut instance, original);
+            let (original, disk) =
+                root::copy::Order::new(state, home, &post.source.source, post.source.refresh)?;
+            copy::fill(&mut instance, &original);
             profiles.get_or_insert_with(|| original.profiles.clone());
-            Origin::Nothing
+            disk.map_or(Origin::Nothing, Origin::Disk)
         }
         _ => origin(state, call, &post.source, &mut instance)?,
     };
@@ -206,6 +217,12 @@ fn add_volatile_keys(state: &mut State, instance: &mut Instance) {
 /// Runs the create operation: makes the checks that `order` left out, adds the instance, and starts it if requested.
 async fn run_create(incus: Arc<Incus>, order: AcceptedCreate) -> Result<Value, ApiError> {
     let AcceptedCreate { of, start, .. } = &order;
+    if let Origin::Disk(copy) = &order.image {
+        return copy
+            .run(&incus, of, &order.instance)
+            .await
+            .map(|()| Value::Null);
+    }
     {
         let mut state = incus.state();
         check::order(&state, &order)?;
@@ -226,6 +243,6 @@ async fn run_create(incus: Arc<Incus>, order: AcceptedCreate) -> Result<Value, A
             "create_instance_from_image_unpack_progress": "Unpacking image: 100% (100.00MB/s)",
             "progress": { "percent": "100", "speed": "100000000", "stage": "create_instance_from_image_unpack" },
         }),
-        Origin::Nothing | Origin::Missing => Value::Null,
+        Origin::Nothing | Origin::Missing | Origin::Disk(_) => Value::Null,
     })
 }

@@ -26,6 +26,9 @@ pub(super) fn run(incus: &Incus, of: &Key) -> Result<(), ApiError> {
 
 /// Returns what LXC logs if this line of `raw.lxc` fails the start.
 fn failure(line: &str, is_nas_off: bool) -> Option<String> {
+    if line.ends_with("= /bin/false") {
+        return Some("lxc a 1 ERROR utils - Script exited with status 1\n".to_owned());
+    }
     if let Some(settings) = line.strip_suffix(r#"; exit "$code"'"#) {
         let (_, code) = settings.rsplit_once(" code=")?;
         return Some(format!(

@@ -21,7 +21,7 @@ use super::{Instance, Power, not_found};
 /// The heartbeat file of the lab's test images.
 const HEARTBEAT: &str = "/run/heartbeat";
 
-#[derive(Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(in super::super) struct File {
     pub(in super::super) content: Bytes,
     mode: String,

@@ -82,7 +82,11 @@ pub(super) fn evacuated() -> ApiError {
 }
 
 /// Describes an operation on one instance.
-pub(super) fn job((project, name): &Key, location: String, description: &'static str) -> Job {
+pub(in super::super) fn job(
+    (project, name): &Key,
+    location: String,
+    description: &'static str,
+) -> Job {
     Job {
         description,
         project: project.clone(),
@@ -159,7 +163,7 @@ pub(in super::super) fn switch_on(incus: &Arc<Incus>, of: &Key) -> Result<(), Ap
 fn schedule_exit(incus: &Arc<Incus>, of: &Key) {
     let (last_words, pid) = match incus.state().instance(of) {
         Ok(instance) if instance.power == Power::Running => {
-            let Some(words) = instance.config.get(ENDS) else {
+            let Some(words) = instance.last_words() else {
                 return;
             };
             (words.clone(), instance.pid)
@@ -209,6 +213,13 @@ fn send_event_with(incus: &Incus, action: &str, of: &Key, is_asked_for: bool) {
 }
 
 impl Instance {
+    /// Returns the output of an instance that exits by itself, because of its image or of the variable `SIMULATOR_ENDS`.
+    pub(in super::super) fn last_words(&self) -> Option<&String> {
+        self.config
+            .get(ENDS)
+            .or(self.config.get("environment.SIMULATOR_ENDS"))
+    }
+
     /// Returns the start error of an instance whose image has the [`FAILS`] property.
     fn fault(&self) -> Option<ApiError> {
         let why = self.config.get(FAILS);

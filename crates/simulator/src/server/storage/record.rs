@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::not_found;
@@ -20,6 +21,8 @@ pub(in crate::server) struct Volume {
     /// The member that stores the volume. Empty if all members share the pool.
     pub(in crate::server) location: String,
     pub(in crate::server) project: String,
+    /// `custom`, or the type of the instance whose root disk this is.
+    pub(super) kind: String,
     pub(super) content_type: String,
     pub(super) config: Config,
     created_at: String,
@@ -42,10 +45,12 @@ pub(super) struct Snapshot {
     pub(super) created_at: String,
     /// `None` for a phantom: the API lists it, but its data has not arrived.
     pub(super) data: Option<Data>,
+    /// The instance at that time, if the volume is a root disk.
+    pub(super) instance: Option<Box<Instance>>,
 }
 
 /// The content of a volume or snapshot. The default is what remains if data is lost: empty and incomplete.
-#[derive(Clone, Default, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::server) struct Data {
     /// The records that tests have written.
     pub(in crate::server) records: BTreeSet<u64>,
@@ -108,7 +113,10 @@ impl Place {
 
     /// Whether the volume has this name in this pool and project, on any member.
     pub(super) fn names(&self, volume: &Volume) -> bool {
-        volume.name == self.name && volume.pool == self.pool && volume.project == self.project
+        !volume.is_root()
+            && volume.name == self.name
+            && volume.pool == self.pool
+            && volume.project == self.project
     }
 }
 
@@ -137,6 +145,7 @@ impl State {
             name: place.name,
             location: place.location,
             project: place.project,
+            kind: "custom".to_owned(),
             content_type: match content_type {
                 "" => "filesystem".to_owned(),
                 kind => kind.to_owned(),
@@ -164,6 +173,10 @@ pub(super) fn attaches(device: &Config, pool: &str, name: &str) -> bool {
 }
 
 impl Volume {
+    pub(in crate::server) fn is_root(&self) -> bool {
+        self.kind != "custom"
+    }
+
     /// Returns `pool/name`, the form that server settings use.
     pub(in crate::server) fn path(&self) -> String {
         format!("{}/{}", self.pool, self.name)
@@ -189,6 +202,9 @@ impl Volume {
     }
 
     pub(in crate::server) fn is_attached_to(&self, instance: &Instance) -> bool {
+        if self.is_root() {
+            return instance.root_volume == Some(self.id);
+        }
         let mut devices = instance.expanded.1.values();
         (self.location.is_empty() || self.location == instance.location)
             && devices.any(|device| attaches(device, &self.pool, &self.name))
@@ -206,7 +222,7 @@ impl Volume {
         let users = self.users(state);
         let users = users.map(|((project, name), _)| object_url("instances", name, project));
         json!({
-            "config": self.config, "description": "", "name": self.name, "type": "custom",
+            "config": self.config, "description": "", "name": self.name, "type": self.kind,
             "used_by": users.collect::<Vec<_>>(), "location": self.location, "content_type": self.content_type,
             "project": self.project, "created_at": self.created_at,
         })

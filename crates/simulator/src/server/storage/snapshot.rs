@@ -83,7 +83,7 @@ pub(in crate::server) fn create(
     Ok(operation::begin(incus, job, work))
 }
 
-fn check_name(volume: &Volume, name: &str) -> Result<(), ApiError> {
+pub(super) fn check_name(volume: &Volume, name: &str) -> Result<(), ApiError> {
     match volume.snapshot_named(name) {
         Ok(_) => Err(ApiError::new(409, "Snapshot already in use")),
         Err(_) => Ok(()),
@@ -110,6 +110,7 @@ async fn take(
             name,
             config: volume.config.clone(),
             created_at: now(),
+            instance: None,
             data: (driver != Driver::Dir).then(|| volume.head.clone()),
         });
         (id, volume.head.clone())

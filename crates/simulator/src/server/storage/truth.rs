@@ -7,6 +7,8 @@ use super::record::{Snapshot, Volume};
 /// The true state of a custom volume.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredVolume {
+    /// Whether this is the root disk of the instance `name`.
+    pub is_root: bool,
     pub pool: String,
     pub project: String,
     pub name: String,
@@ -33,6 +35,7 @@ pub struct StoredSnapshot {
 impl StoredVolume {
     pub(in crate::server) fn of(volume: &Volume) -> Self {
         Self {
+            is_root: volume.is_root(),
             pool: volume.pool.clone(),
             project: volume.project.clone(),
             name: volume.name.clone(),

@@ -36,10 +36,11 @@ impl Copies {
         volumes: &[StoredVolume],
         checks_age: bool,
     ) -> Result<(), Failure> {
+        let first = world.setup.first_volume();
         let check_age = |id: &str, at: Moment, content: &Values| {
             // A restore may have replaced the data between the claimed time and the snapshot.
-            let owed = &judge.held_at("db-data", at.since(START))
-                & &judge.held_at("db-data", world.began.elapsed());
+            let owed = &judge.held_at(first, at.since(START))
+                & &judge.held_at(first, world.began.elapsed());
             if !checks_age || content.is_superset(&owed) {
                 return Ok(());
             }
@@ -61,7 +62,7 @@ impl Copies {
             check_age(
                 &backup.id,
                 Moment(backup.time.as_millisecond()),
-                &backup.paths["/data/db-data"],
+                &backup.paths[&format!("/data/{first}")],
             )?;
         }
         // Each backup is younger than two days, or belongs to another fleet.

@@ -38,7 +38,7 @@ impl Checks {
             return Ok(());
         };
         self.leases.failover = record.copy.id;
-        let (volumes, begun) = (world.control.stored_volumes(), CancellationToken::new());
+        let (volumes, begun) = (world.volumes(), CancellationToken::new());
         begun.cancel();
         let limit = self
             .leases

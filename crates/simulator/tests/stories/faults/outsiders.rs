@@ -10,6 +10,7 @@ use crate::checks::fail;
 use crate::fleet::FLEET_PROJECT;
 use crate::seconds;
 use crate::story::{App, Member};
+use crate::truth::INSTANCE;
 use crate::truth::store;
 use crate::world::World;
 
@@ -29,12 +30,23 @@ impl World {
         }
     }
 
+    /// Returns the request that deletes a volume, or what is `below` it.
+    fn deletion(&self, name: &str, member: &str, below: &str) -> String {
+        match self
+            .volumes()
+            .iter()
+            .find(|one| one.is_root && one.name == name && one.member == member)
+        {
+            Some(disk) => format!("DELETE /1.0/instances/{}{below}", disk.config[INSTANCE]),
+            None => format!("DELETE {VOLUMES}/{name}{below}?target={member}"),
+        }
+    }
+
     /// Deletes a volume as the user.
     pub(crate) async fn delete_volume(&self, name: &str, member: &str) {
         self.require(self.check_stores());
         let is_it = |volume: &StoredVolume| volume.name == name && volume.member == member;
-        let (deleted, others): (Vec<_>, Vec<_>) =
-            self.control.stored_volumes().into_iter().partition(is_it);
+        let (deleted, others): (Vec<_>, Vec<_>) = self.volumes().into_iter().partition(is_it);
         for deleted in deleted
             .iter()
             .filter_map(store)
@@ -47,16 +59,13 @@ impl World {
         }
         self.pending_deletes.update(|count| count + 1);
         self.control
-            .ask(
-                &format!("DELETE {VOLUMES}/{name}?target={member}"),
-                &Value::Null,
-            )
+            .ask(&self.deletion(name, member, ""), &Value::Null)
             .await;
         self.pending_deletes.update(|count| count - 1);
     }
 
     pub(super) async fn delete_last(&self, prefix: &str) {
-        let mut volumes = self.control.stored_volumes().into_iter();
+        let mut volumes = self.volumes().into_iter();
         if let Some(last) = volumes.rfind(|volume| volume.name.starts_with(prefix)) {
             self.delete_volume(&last.name, &last.member).await;
         }
@@ -72,7 +81,7 @@ impl World {
         }
         let ids = self.points().into_iter().flatten().map(|point| point.id);
         self.checks.borrow_mut().copies.destroy(ids);
-        for volume in self.control.stored_volumes() {
+        for volume in self.volumes() {
             // A request to an offline member takes long, and `db` may lose its own volume meanwhile.
             if volume.name.starts_with("homelab.standby.") && !self.reachable(App::Db).is_empty() {
                 self.delete_volume(&volume.name, &volume.member).await;
@@ -100,7 +109,11 @@ impl World {
             let Some(name) = point.snapshot.filter(|name| name.contains("standby")) else {
                 continue;
             };
-            let line = format!("DELETE {VOLUMES}/db-data/snapshots/{name}?target={member}");
+            let line = self.deletion(
+                self.setup.first_volume(),
+                &member,
+                &format!("/snapshots/{name}"),
+            );
             self.control.ask(&line, &Value::Null).await;
             // A refresh that has begun repeats the deletion on the standby.
             let standby = self.data().and_then(|record| record.standby);

@@ -142,7 +142,7 @@ impl User {
                 world.control.ask(&line, &json!({ "action": action })).await;
             }
             Advice::DeleteRescue(name) => {
-                let volumes = world.control.stored_volumes();
+                let volumes = world.volumes();
                 if let Some(volume) = volumes.iter().find(|one| one.name == name) {
                     world.delete_volume(&name, &volume.member).await;
                 }

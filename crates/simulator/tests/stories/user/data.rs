@@ -63,7 +63,7 @@ impl User {
         };
         // The command says that the app returns to the data that it had when the move stopped it.
         if let Some(abort) = &planned.abort {
-            let volumes = self.world.control.stored_volumes();
+            let volumes = self.world.volumes();
             for holder in abort.holders(&planned.site).map_err(Printed)? {
                 for old in volumes
                     .iter()
@@ -131,10 +131,7 @@ impl User {
     }
 
     fn is_torn(&self, app: App, point: &Point) -> bool {
-        let (names, volumes) = (
-            self.world.setup.volumes(app),
-            self.world.control.stored_volumes(),
-        );
+        let (names, volumes) = (self.world.setup.volumes(app), self.world.volumes());
         names
             .iter()
             .any(|name| self.world.content(point, name, &volumes).is_none())
@@ -157,7 +154,7 @@ impl User {
     }
 
     fn announce(&self, app: App, point: &Point, expiry: &CancellationToken) {
-        let volumes = self.world.control.stored_volumes();
+        let volumes = self.world.volumes();
         for name in self.world.setup.volumes(app) {
             if let Some(kept) = self.world.content(point, &name, &volumes) {
                 self.world

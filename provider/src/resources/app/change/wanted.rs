@@ -55,7 +55,11 @@ pub(super) fn for_destroy(name: &str, prior: &Value, noted: Option<&Private>) ->
     let deletes_volumes = on_destroy.as_bool().unwrap_or_default()
         // Keep the volumes if the destroy is part of a replacement, or might be (the private state is missing).
         && noted.is_some_and(|noted| !noted.replaced);
-    let volumes = || declared(prior).spec().map(|spec| spec.volumes);
+    let volumes = || {
+        declared(prior)
+            .spec()
+            .map(|spec| spec.data_volumes().into_owned())
+    };
     Destroy {
         app: name.to_owned(),
         owner: prior.attr("owner").as_str().map(str::to_owned),

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use domain_fleet::observation::Workload;
 use domain_fleet::root_disk;
+use domain_spec::app::Replicas;
 use tfplugin::Diagnostic;
 
 use crate::resources::app::private::Private;
@@ -44,10 +45,14 @@ pub(super) fn warnings(seen: &Private, change: Change<'_>) -> Vec<Diagnostic> {
         })
     };
     let disks = root_disk::holders(spec, &seen.observation).filter(is_deleted);
-    let disks = warn(
-        "erase the root disk",
-        &Vec::from_iter(disks.map(root_disk::warning)),
-    );
+    let mut disks = Vec::from_iter(disks.map(root_disk::warning));
+    if !disks.is_empty()
+        && matches!(change, Change::Keeps(_))
+        && spec.replicas == Replicas::Count(1)
+    {
+        disks.push("To keep it, set `root_disk = { keep = true }`.".to_owned());
+    }
+    let disks = warn("erase the root disk", &disks);
     let work = warn("interrupt running work", &seen.running_work).filter(|_| {
         seen.observation
             .workloads

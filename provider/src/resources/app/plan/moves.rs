@@ -49,9 +49,14 @@ pub(super) fn before_rollout(
 ) -> (Vec<String>, Observation, RolloutRecord) {
     let (leaving, to) = (leaving(spec, seen), spec.member().unwrap_or_default());
     let (mut observation, mut work) = (observation, seen.work.clone());
+    let disk = if spec.keeps_root_disk() {
+        " with the root disk"
+    } else {
+        ""
+    };
     let steps = leaving.iter().map(|one| {
         format!(
-            "{}: move to {to}: the workload {}",
+            "{}: move to {to}{disk}: the workload {}",
             one.place,
             Method::of_workload(spec, one).describe(one, to)
         )
@@ -64,11 +69,15 @@ pub(super) fn before_rollout(
             .iter_mut()
             .filter(|one| leaving.contains(&&**one))
         {
+            let kept = observation.kept.remove(&workload.name);
             workload.generation += 1;
             (workload.member, workload.name) = (
                 Some(to.to_owned()),
                 spec.workload_name(&workload.place, workload.generation),
             );
+            observation
+                .kept
+                .extend(kept.map(|kept| (workload.name.clone(), kept)));
         }
         observation
             .volumes

@@ -158,6 +158,7 @@ fn failed(place: u32, generation: u64) -> domain_fleet::store::rollout_record::F
         error: "it ended".to_owned(),
         at: Moment(999_000),
         is_reload: false,
+        is_edit: false,
     }
 }
 

@@ -39,7 +39,7 @@ impl Relocation {
 
 /// Whether a relocation takes the instance itself along. Otherwise a new generation replaces it.
 pub fn migrates(spec: &AppSpec, workload: &Workload) -> bool {
-    spec.live_migration && workload.spec == spec.hash()
+    spec.keeps_root_disk() || spec.live_migration && workload.spec == spec.hash()
 }
 
 impl AppRecord {

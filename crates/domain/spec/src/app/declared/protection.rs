@@ -24,10 +24,13 @@ pub(super) fn read(
                 "An app in a stack can't have",
                 "Set it on the `homelab_stack`, where it covers all volumes at one moment.",
             )
-        } else if !declared.volumes.is_unknown() && volumes().next().is_none() {
+        } else if !declared.volumes.is_unknown()
+            && volumes().next().is_none()
+            && !declared.may_keep_root_disk()
+        {
             (
                 "An app without volumes can't have",
-                "Only volumes are protected. Put the app's data into `volumes`.",
+                "Only volumes are protected. Put the app's data into `volumes`. For a virtual machine or a system container, set `root_disk = { keep = true }`.",
             )
         } else if replicas.is_some_and(|replicas| replicas != Replicas::Count(1)) {
             (

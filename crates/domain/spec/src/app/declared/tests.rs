@@ -11,6 +11,7 @@ mod container;
 mod disk_images;
 mod images;
 mod networking;
+mod root_disk;
 mod shares;
 mod vm_devices;
 

@@ -100,8 +100,8 @@ fn refuse_reserved_config(declared: &Declared, config: &Given<GivenMap>, issues:
         } else if key.starts_with("volatile.") || key.starts_with("image.") {
             "Incus itself writes this key. Remove it."
         } else if key == PROTECTION {
-            "The provider must be able to delete an instance that it no longer needs. Remove the key. `lifecycle { prevent_destroy \
-             = true }` protects the resource itself from a destroy."
+            "The provider must be able to delete an instance that it no longer needs. Remove the key. `root_disk = { keep = true }` \
+             protects the root disk, and `lifecycle { prevent_destroy = true }` protects the resource from a destroy."
         } else if key == EVACUATE && replicas == Some(PER_NODE) {
             "The provider sets this key, so that an evacuation stops the workload instead of moving it. Remove the key."
         } else if (key == STATEFUL || key == EVACUATE) && moves {

@@ -9,6 +9,7 @@ use domain_fleet::store::rollout_record::address::FixedAddress;
 use domain_spec::app::place::Place;
 
 use super::Pass;
+use crate::rollout::root_disk::{DiskAction, DiskStep};
 use crate::rollout::step::Step;
 use crate::rollout::{Decision, slot};
 use crate::service::pins::AddressAllocator;
@@ -35,14 +36,28 @@ impl Pass<'_> {
         }
         let mut releases = Vec::new();
         for step in &mut decision.steps {
-            let (Step::Create { place, name, .. } | Step::Start { place, name, .. }) = step else {
+            let (Step::Create { place, name, .. }
+            | Step::Start { place, name, .. }
+            | Step::RootDisk(DiskStep { place, name, .. })) = step
+            else {
                 continue;
             };
             let (place, name) = (place.clone(), name.clone());
             let Some(slot) = decision.work.slots.get_mut(&place) else {
                 continue;
             };
-            if let Step::Create { member, nic, .. } = step {
+            if let Step::Create { member, nic, .. }
+            | Step::RootDisk(DiskStep {
+                member,
+                action:
+                    DiskAction::Edit {
+                        is_live: false,
+                        nic,
+                        ..
+                    },
+                ..
+            }) = step
+            {
                 (*nic, slot.address) = pins
                     .exclusive_nic(&name, member, slot.address.as_ref())
                     .unzip();

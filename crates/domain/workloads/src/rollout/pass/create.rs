@@ -146,8 +146,9 @@ impl Pass<'_> {
         place: &Place,
         before: Option<&Workload>,
     ) -> Result<Option<String>, NoMember> {
+        let all = self.spec.data_volumes();
         let here = self.observation.volumes.iter().filter(|seen| {
-            let declared = self.spec.volumes.get(&seen.volume);
+            let declared = all.get(&seen.volume);
             seen.place == *place
                 && declared.is_some_and(|declared| is_in_declared_pool(declared, seen))
         });
@@ -227,7 +228,11 @@ impl Pass<'_> {
                 owner_change: OwnerChange::of(self.spec, seen),
             })
         };
-        self.spec.volumes.keys().filter_map(attached).collect()
+        self.spec
+            .data_volumes()
+            .keys()
+            .filter_map(attached)
+            .collect()
     }
 
     fn volume_at(
@@ -236,7 +241,8 @@ impl Pass<'_> {
         volume: &str,
         member: Option<&str>,
     ) -> Option<&ObservedVolume> {
-        let declared = self.spec.volumes.get(volume)?;
+        let all = self.spec.data_volumes();
+        let declared = all.get(volume)?;
         self.observation.volumes.iter().find(|seen| {
             let is_there = seen.member.is_none() || seen.member.as_deref() == member;
             seen.place == *place

@@ -129,6 +129,7 @@ impl<'a> Pass<'a> {
                 record: failure.clone(),
                 candidate: failure.candidate.clone(),
                 kept,
+                has_root_disk: self.has_root_disk(),
                 serving: serving.map(|workload| workload.name.clone()),
             })),
             ..self.no_steps()
@@ -139,7 +140,10 @@ impl<'a> Pass<'a> {
     /// running. The old workloads then serve until the next apply. Reverts unfinished reloads first. Returns `None`
     /// if there is nothing to do.
     pub(crate) fn rollback(&self) -> Option<Decision> {
-        if let Some(decision) = self.first_slot(Self::cancel_reload) {
+        if let Some(decision) = self
+            .first_slot(Self::cancel_reload)
+            .or_else(|| self.first_slot(Self::settle_root_disk))
+        {
             return Some(decision);
         }
         let restarts = |(place, slot): &'a (Place, Slot<'a>)| {
@@ -181,6 +185,10 @@ impl<'a> Pass<'a> {
             error: truncate_error(error),
             at: self.now,
             is_reload: false,
+            is_edit: self
+                .observation
+                .workload(candidate)
+                .is_some_and(|one| self.is_edited(one)),
         }
     }
 

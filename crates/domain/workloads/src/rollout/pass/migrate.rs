@@ -12,13 +12,14 @@ use crate::rollout::step::Step;
 use crate::rollout::{Decision, Next, PROBE_INTERVAL};
 
 impl<'a> Pass<'a> {
-    /// Moves a virtual machine with its root disk, unless it needs a new generation anyway.
+    /// Moves a machine with its root disk, unless it needs a new generation anyway.
     pub(super) fn migrate_machine(
         &self,
         workload: &Workload,
         relocation: &Relocation,
     ) -> Option<Decision> {
         migrates(self.spec, workload).then(|| match workload.status {
+            Status::Running if !self.spec.live_migration => self.stop(workload),
             Status::Running | Status::Stopped | Status::Evacuated => {
                 self.migrate(workload, &relocation.to, &relocation.reason)
             }

@@ -16,6 +16,7 @@ impl<'a> Pass<'a> {
             return self.with_steps(stops);
         }
         self.first_slot(Self::recover)
+            .or_else(|| self.first_slot(Self::settle_root_disk))
             .or_else(|| self.first_slot(Self::delete_unwanted))
             .or_else(|| self.migrate_stopped())
             .or_else(|| self.create_all_missing())

@@ -176,11 +176,12 @@ impl Pass<'_> {
         let candidates = self.slots.iter().filter_map(|(_, slot)| match slot {
             // Leave out a candidate that has passed its trial and replaces no workload: it counts as serving.
             Slot::OnTrial {
+                candidate,
                 serving: None,
                 trial: Trial::Passed,
-                ..
-            } => None,
+            } if !self.is_edited(candidate) => None,
             Slot::OnTrial { candidate, .. } => Some(*candidate),
+            Slot::Unclaimed(workload) if self.work.is_on_trial(workload) => Some(*workload),
             // A reload stays on trial until its files are kept. Without its check proxy, it would fail the next check.
             Slot::Reloading {
                 workload,

@@ -57,7 +57,7 @@ fn home_of_namesake(name: &str, fleet: &Fleet, seen: &Observation) -> Option<Str
     let spec = fleet.apps.get(name)?.last_good()?;
     let workloads = seen.workloads.iter();
     let newest = workloads.max_by_key(|one| (one.status.is_reachable(), one.generation))?;
-    let may_join = spec.stack.is_none() && !spec.volumes.is_empty();
+    let may_join = spec.stack.is_none() && spec.has_data();
     newest.member.clone().filter(|_| may_join)
 }
 

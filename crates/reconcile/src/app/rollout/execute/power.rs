@@ -13,6 +13,7 @@ use crate::context::fence::Fence;
 use crate::context::retry::RetryBudget;
 use crate::error::Error;
 use crate::observe;
+use crate::root_disk;
 
 pub(crate) async fn start(fence: &Fence<'_>, name: &str) -> Result<(), Error> {
     let (project, no_limit) = (&fence.cluster().project, Duration::ZERO);
@@ -45,7 +46,7 @@ pub(crate) async fn stop(
     }
 }
 
-/// Stops a workload, by force after `grace`, and deletes it. Treats 404 as success.
+/// Stops a workload, by force after `grace`, and deletes it. Treats 404 as success. A kept root disk stays.
 pub(crate) async fn delete(
     fence: &Fence<'_>,
     name: &str,
@@ -55,12 +56,18 @@ pub(crate) async fn delete(
     let stopped = stop_or_kill(fence, name, grace.into())
         .await?
         .unwrap_or(StepOutput::None);
+    if fence.cluster().reads.root_disks.is_seen()
+        && Box::pin(root_disk::detach(fence, name)).await?
+    {
+        return Ok(stopped);
+    }
     match fence
         .finish(instance::delete(&fence.cluster().project, name))
         .await
     {
         Ok(_) => Ok(stopped),
         Err(Error::Incus(error)) if error.is_not_found() || error.is_interrupted() => Ok(stopped),
+
         Err(error) => Err(error),
     }
 }
@@ -118,7 +125,11 @@ async fn stop_or_kill(
         match fence.finish(stop(false)).await {
             Ok(_) => return Ok(Ok(StepOutput::None)),
             // Incus refused the graceful stop, or the grace period is over, so kill the workload below.
-            Err(Error::Incus(error)) if !(error.is_interrupted() || error.is_busy()) => {
+            Err(Error::Incus(error))
+                if !(error.is_interrupted()
+                    || error.is_busy()
+                    || error.is_instance_migrating()) =>
+            {
                 forced = StepOutput::Killed
             }
             // The graceful stop may still be in progress, so don't kill. The next pass repeats the step.

@@ -193,6 +193,7 @@ fn lanes(steps: &[Step], observation: &Observation) -> Vec<Vec<Step>> {
         | Step::Delete { place, .. } => Some(place.clone()),
         Step::DeleteVolume(volume) => Some(volume.place.clone()),
         Step::Reload(step) => Some(step.place.clone()),
+        Step::RootDisk(step) => Some(step.place.clone()),
         Step::Forward { .. } => None,
         Step::StampHealthy { name, .. }
         | Step::SetSpecHash { name, .. }

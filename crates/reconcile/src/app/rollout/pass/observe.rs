@@ -81,7 +81,7 @@ impl Passes<'_, '_> {
         observation.architecture.clone_from(&target.architecture);
         target.facts.annotate(spec, &mut observation);
         crate::app::hardware::annotate(cluster, spec, &target.facts, &mut observation).await;
-        if !spec.volumes.is_empty() {
+        if spec.has_data() {
             observation.volumes = observe::volumes(cluster, &spec.name).await?;
         }
         if self.may_be_outdated(&observation) {

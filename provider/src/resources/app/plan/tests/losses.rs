@@ -67,3 +67,19 @@ fn the_plan_of_an_oci_container_warns_only_of_its_running_job() {
     });
     assert_eq!(found, ["The apply will interrupt running work of app web"]);
 }
+
+#[test]
+fn a_change_that_also_keeps_the_root_disk_erases_nothing() {
+    let keep = |mut config: Value| {
+        config.set_attr("root_disk", Value::object([("keep", Value::from(true))]));
+        config
+    };
+    assert_eq!(
+        warnings(keep(with_memory("448MiB".into())), |_| {}),
+        [""; 0]
+    );
+    assert_eq!(
+        warnings(keep(exclusive(config("app/v2", "1"))), |_| {}),
+        ["App web keeps its root disk, so the new image changes nothing"]
+    );
+}

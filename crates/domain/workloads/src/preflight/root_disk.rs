@@ -1,0 +1,140 @@
+//! Refuses the changes that a kept root disk can't follow.
+
+use domain_fleet::facts::Facts;
+use domain_fleet::observation::{Observation, ObservedVolume};
+use domain_spec::app::root_disk::ROOT_DISK;
+use domain_spec::app::{AppSpec, Kind};
+use domain_spec::value::issue::{Issue, attribute};
+
+use crate::render::forbids_volatile;
+use crate::render::root::is_root;
+
+/// Tells the user how to give up a disk and start from the image.
+pub const START_AGAIN: &str = "To start again from the image, destroy the app, delete its disk as `homelabctl status` then says, and apply.";
+
+fn issue(summary: String, detail: impl Into<String>) -> Issue {
+    Issue::new(attribute(ROOT_DISK), summary, detail)
+}
+
+fn disk(seen: &Observation) -> Option<&ObservedVolume> {
+    seen.volumes.iter().find(|one| one.volume == ROOT_DISK)
+}
+
+/// Checks `spec` against the last declaration that has succeeded.
+pub fn check_change(spec: &AppSpec, before: &AppSpec, seen: &Observation) -> Vec<Issue> {
+    let app = &spec.name;
+    let Some(disk) = spec.root_disk else {
+        return Vec::from_iter((before.keeps_root_disk() || !seen.kept.is_empty()).then(|| issue(
+            format!("App {app} would leave its kept root disk behind"),
+            "Set `root_disk = { keep = true }` again. To start from the image instead, apply with `-replace`. The old disk then stays unused.",
+        )));
+    };
+    let mut issues = Vec::new();
+    if spec.workload.kind != before.workload.kind {
+        issues.push(issue(
+            format!("The root disk of app {app} fits no other `workload.kind`"),
+            format!("Change `workload.kind` back. {START_AGAIN}"),
+        ));
+    }
+    if let Some((new, old)) = disk.size.zip(before.root_disk.and_then(|disk| disk.size))
+        && new < old
+    {
+        issues.push(issue(
+            format!("The root disk of app {app} can't shrink"),
+            format!(
+                "Set `root_disk.size` to at least \"{}MiB\".",
+                old.div_ceil(1 << 20)
+            ),
+        ));
+    }
+    let leaves = |to| {
+        seen.workloads
+            .iter()
+            .flat_map(|one| &one.member)
+            .any(|from| from != to)
+    };
+    if !before.keeps_root_disk()
+        && spec.member() != before.member()
+        && spec.member().is_some_and(leaves)
+    {
+        issues.push(issue(
+            format!("App {app} must keep its root disk before it moves"),
+            "Apply `root_disk` first, and then change `placement.member`.",
+        ));
+    }
+    issues
+}
+
+/// Returns the warning of a plan that declares another image for an existing disk.
+pub fn unused_image(spec: &AppSpec, before: &AppSpec) -> Option<Issue> {
+    (spec.keeps_root_disk() && !before.image.has_same_name(&spec.image)).then(|| {
+        Issue::new(
+            attribute("image"),
+            format!("App {} keeps its root disk, so the new image changes nothing", spec.name),
+            format!("The image counts only at the creation. Update the system from inside. {START_AGAIN}"),
+        )
+    })
+}
+
+pub(super) fn check_cluster(spec: &AppSpec, facts: &Facts, seen: &Observation) -> Vec<Issue> {
+    if !spec.keeps_root_disk() {
+        return Vec::new();
+    }
+    let of_oci = seen.from_oci_image.first().map(|name| {
+        issue(
+            format!("Instance {name} comes from an OCI image"),
+            "Apply the new image without `root_disk` first, or keep the data in `volumes`.",
+        )
+    });
+    [
+        check_project(spec, facts),
+        check_pool(spec, seen),
+        check_only_disk(spec, seen),
+        of_oci,
+    ]
+    .into_iter()
+    .flatten()
+    .collect()
+}
+
+/// A carrier needs `raw.*` keys, and a copy needs `volatile.*` keys.
+fn check_project(spec: &AppSpec, facts: &Facts) -> Option<Issue> {
+    let (project, kind) = (&facts.project, spec.workload.kind);
+    let instances = match kind {
+        Kind::Container => "containers",
+        Kind::Vm => "virtual-machines",
+    };
+    forbids_volatile(facts.project_config.as_ref()?, kind).then(|| issue(
+        format!("The project {project:?} forbids the settings of a kept root disk"),
+        format!("Run `incus project set {project} restricted.{instances}.lowlevel=allow restricted.snapshots=allow restricted.backups=allow`."),
+    ))
+}
+
+fn check_pool(spec: &AppSpec, seen: &Observation) -> Option<Issue> {
+    let declared = spec
+        .workload
+        .devices
+        .values()
+        .find(|one| is_root(one))?
+        .get("pool")?;
+    let (app, pool) = (&spec.name, &disk(seen)?.pool);
+    (pool != declared).then(|| issue(
+        format!("The root disk of app {app} is in the pool {pool}"),
+        format!("The provider doesn't move a disk between pools. Set `pool = {pool:?}` on the root device."),
+    ))
+}
+
+fn check_only_disk(spec: &AppSpec, seen: &Observation) -> Option<Issue> {
+    let stored = disk(seen).filter(|disk| disk.is_detached && seen.kept.is_empty())?;
+    let running = seen
+        .workloads
+        .iter()
+        .find(|one| one.status.is_reachable())?;
+    Some(issue(
+        format!("App {} has two root disks", spec.name),
+        format!(
+            "An earlier app has left {}. To keep the disk of {} instead, delete the earlier one as `homelabctl status` says. To return to the earlier one, apply with `-replace`.",
+            stored.name, running.name
+        ),
+    ))
+}

@@ -1,0 +1,37 @@
+//! Judges the trial of a running candidate by its health checks.
+
+use domain_fleet::observation::{Probe, Workload};
+
+use super::{Trial, has_min_healthy_time};
+use crate::rollout::Inputs;
+
+impl Inputs<'_> {
+    pub(super) fn trial_of(&self, candidate: &Workload) -> Trial {
+        let probe = self.probe(candidate);
+        if let Some(Probe::Unfit(why)) = probe {
+            return Trial::Failed(why.clone());
+        }
+        let is_sustained = has_min_healthy_time(candidate, self.spec, self.now)
+            && !self.has_stale_stamp(candidate);
+        if is_sustained && probe == Some(&Probe::Healthy) {
+            return Trial::Passed;
+        }
+        let health = &self.spec.health;
+        let healthy_by = self.trial_start(candidate).plus(health.healthy_deadline);
+        if self.now < healthy_by {
+            return Trial::Running { healthy_by };
+        }
+        let seen = match probe {
+            Some(Probe::Unhealthy(why) | Probe::Unfit(why)) => {
+                format!("; the last check said: {why}")
+            }
+            Some(Probe::Healthy) => "; it is healthy at the moment".to_owned(),
+            None => String::new(),
+        };
+        Trial::Failed(format!(
+            "it was not healthy for {} without a break within {}{seen}",
+            domain_spec::value::duration::format(health.min_healthy_time),
+            domain_spec::value::duration::format(health.healthy_deadline),
+        ))
+    }
+}

@@ -1,0 +1,125 @@
+//! Changes the settings of a kept workload, and takes the change back.
+//!
+//! The request that writes the new settings also saves the previous ones, so any later process can revert it.
+
+use domain_fleet::observation::marks::{AUTOSTART_KEY, CHECK_DEVICE};
+use domain_fleet::root_disk::kept::{PREVIOUS, REVERT_RESTARTS};
+use domain_fleet::volume_config::Config;
+use domain_spec::app::root_disk::RESTART_HASH;
+use domain_spec::app::{KEY_PREFIX, key};
+use serde::{Deserialize, Serialize};
+
+use super::{Machine, Settings, is_of_incus, marks};
+use crate::render::CLUSTER_GROUP;
+use crate::render::autostart::AUTOSTART;
+use crate::render::root::is_root;
+
+/// Our own keys that a live edit writes or removes.
+const LIVE_KEYS: [&str; 6] = [
+    key::SPEC,
+    key::UNSIZED_SPEC,
+    RESTART_HASH,
+    key::HEALTHY_SINCE,
+    AUTOSTART_KEY,
+    CLUSTER_GROUP,
+];
+
+/// The state before an edit.
+#[derive(Serialize, Deserialize)]
+pub struct Previous {
+    settings: Settings,
+    pub files: Vec<SavedFile>,
+}
+
+/// A file that the next start overwrites.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct SavedFile {
+    pub path: String,
+    /// The path of its copy. `None` if the file didn't exist.
+    pub copy: Option<String>,
+}
+
+impl Machine {
+    /// Returns the settings that give a stopped workload all of `wanted`.
+    pub fn edited(&self, wanted: Settings, files: Vec<SavedFile>) -> Settings {
+        self.with_previous(self.in_place(wanted), files, true)
+    }
+
+    /// Returns the settings that give a running workload those parts of `wanted` that need no restart.
+    pub fn edited_live(&self, wanted: Settings) -> Settings {
+        let is_live_key = |key: &str| self.kind.is_live_key(key) || LIVE_KEYS.contains(&key);
+        let is_live_device = |name: &str, device: &Config| {
+            is_root(device) || name != CHECK_DEVICE && self.kind.is_hotpluggable(device)
+        };
+        let mut new = self.own.clone();
+        new.config.retain(|key, _| !is_live_key(key));
+        new.config.extend(
+            wanted
+                .config
+                .into_iter()
+                .filter(|(key, _)| is_live_key(key)),
+        );
+        new.devices
+            .retain(|name, device| !is_live_device(name, device));
+        new.devices.extend(
+            wanted
+                .devices
+                .into_iter()
+                .filter(|(name, device)| is_live_device(name, device)),
+        );
+        let new = self.in_place(new);
+        // A guest may not recover from bad settings by itself. A new health check alone has done it no harm.
+        let restarts =
+            without_own_keys(new.clone()) != without_own_keys(self.in_place(self.own.clone()));
+        self.with_previous(new, Vec::new(), restarts)
+    }
+
+    /// Returns `None` if the workload has no unfinished edit.
+    pub fn previous(&self) -> Option<Previous> {
+        serde_json::from_str(self.own.config.get(PREVIOUS)?).ok()
+    }
+
+    /// Returns the settings from before the edit. A disk that has grown keeps its size.
+    pub fn reverted(&self) -> Settings {
+        // If the saved settings are damaged, the current ones stay.
+        let mut settings = self
+            .previous()
+            .map_or_else(|| self.own.clone(), |previous| previous.settings);
+        settings
+            .config
+            .retain(|key, _| key != PREVIOUS && key != REVERT_RESTARTS);
+        self.in_place(settings)
+    }
+
+    fn in_place(&self, wanted: Settings) -> Settings {
+        let mut new = self.with_disk(wanted);
+        new.config.extend(marks());
+        new.description.clone_from(&self.own.description);
+        self.retain_keys(&mut new, &[key::ADOPTED, key::IMAGE]);
+        // A failover relies on these keys, so only the agent gives the autostart back.
+        if self.own.config.contains_key(AUTOSTART_KEY) {
+            self.retain_keys(&mut new, &[AUTOSTART, AUTOSTART_KEY]);
+        }
+        new
+    }
+
+    fn with_previous(&self, mut new: Settings, files: Vec<SavedFile>, restarts: bool) -> Settings {
+        let mut settings = self.own.clone();
+        settings.config.retain(|key, _| !is_of_incus(key));
+        // Serialising maps with string keys can't fail.
+        let previous = serde_json::to_string(&Previous { settings, files }).unwrap_or_default();
+        new.config.insert(PREVIOUS.to_owned(), previous);
+        new.config
+            .extend(restarts.then(|| (REVERT_RESTARTS.to_owned(), "true".to_owned())));
+        // An edit that runs twice must not save its own settings.
+        self.retain_keys(&mut new, &[PREVIOUS, REVERT_RESTARTS]);
+        new
+    }
+}
+
+fn without_own_keys(mut settings: Settings) -> Settings {
+    settings
+        .config
+        .retain(|key, _| !key.starts_with(KEY_PREFIX));
+    settings
+}

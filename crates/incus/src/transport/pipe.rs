@@ -1,0 +1,71 @@
+//! Sends the body of one response as the body of another request.
+
+use hyper::body::Incoming;
+use hyper::client::conn::http1;
+use hyper_util::rt::TokioIo;
+
+use super::connect::connect;
+use super::{ConnectionPool, Failure, UpgradeError, collect, message};
+use crate::envelope::Reply;
+use crate::error::TransportError;
+use crate::request::Request;
+use crate::timeout::timeout;
+
+impl ConnectionPool {
+    /// Sends a request on a new connection, and returns the body of its response without reading it.
+    pub(crate) async fn download<T>(&self, request: &Request<T>) -> Result<Incoming, UpgradeError> {
+        let open = async {
+            let message = message(request, &self.endpoint).map_err(TransportError::Unwritable)?;
+            let mut connection = self.open().await?;
+            let answer = connection
+                .sender
+                .send_request(message)
+                .await
+                .map_err(TransportError::Broken)?;
+            if answer.status().is_success() {
+                return Ok(answer.into_body());
+            }
+            let (reply, _) = collect(answer, connection.peer, request.max_response_size)
+                .await
+                .map_err(Failure::cause)?;
+            Err(UpgradeError::Answered(reply))
+        };
+        let limit = request.response_timeout;
+        timeout(limit, open)
+            .await
+            .ok_or(TransportError::AnswerTimeout(limit))?
+    }
+
+    /// Sends a request with `body` on a new connection. Fails if `body` ends early.
+    pub(crate) async fn upload<T>(
+        &self,
+        request: &Request<T>,
+        body: Incoming,
+    ) -> Result<Reply, TransportError> {
+        let send = async {
+            let message = message(request, &self.endpoint).map_err(TransportError::Unwritable)?;
+            let stream = connect(&self.endpoint, &self.trusted).await?;
+            let (mut sender, driver) = http1::handshake(TokioIo::new(stream.io))
+                .await
+                .map_err(TransportError::Broken)?;
+            tokio::spawn(driver);
+            let answer = sender
+                .send_request(message.map(|_| body))
+                .await
+                .map_err(TransportError::Broken)?;
+            let collected = collect(answer, stream.peer, request.max_response_size).await;
+            Ok(collected.map_err(Failure::cause)?.0)
+        };
+        let limit = request.response_timeout;
+        timeout(limit, send)
+            .await
+            .ok_or(TransportError::AnswerTimeout(limit))?
+    }
+}
+
+impl Failure {
+    fn cause(self) -> TransportError {
+        let (Self::NotSent(cause) | Self::CutOff(cause) | Self::TimedOut(cause)) = self;
+        cause
+    }
+}

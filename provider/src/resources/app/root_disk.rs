@@ -1,0 +1,67 @@
+//! The attribute `root_disk`, and what a plan says about it.
+
+use domain_spec::app::declared::DeclaredRootDisk;
+use domain_spec::app::root_disk::ROOT_DISK;
+use domain_spec::app::{AppSpec, AppType};
+use domain_spec::value::given::Given;
+use domain_workloads::preflight::root_disk::{check_change, unused_image};
+use tfplugin::{Attribute, Diagnostic, Diagnostics, Value};
+
+use super::model;
+use super::private::Private;
+use crate::diagnose;
+use crate::given::{flag, given, text};
+use crate::strict::Rule;
+
+pub(super) fn attribute() -> Attribute {
+    Attribute::single(ROOT_DISK, [
+        Attribute::bool("keep").required().describe(
+            "Whether the root disk outlives all changes. A change is then a snapshot and an edit in place, and the image \
+             counts only at the creation. Moves, `standby` and `backup` cover the disk. With `false`, each generation \
+             begins with the image.",
+        ),
+        Attribute::string("size").optional().describe(
+            "The size of a kept disk, such as `32GiB`. It can only grow. The guest of a virtual machine must enlarge its \
+             partition itself. By default, the root device or the pool decides.",
+        ),
+    ])
+    .optional()
+    .describe(
+        "The root disk of a [virtual machine or a system container](../guides/virtual-machines.md). Only a \
+         `generic-exclusive` app with one replica and without an OCI image can keep it.",
+    )
+}
+
+pub(super) fn declared(object: &Value) -> Given<DeclaredRootDisk> {
+    given(object.attr(ROOT_DISK), |disk| DeclaredRootDisk {
+        keep: flag(disk.attr("keep")),
+        size: text(disk.attr("size")),
+    })
+}
+
+/// Announces the refusals of the apply. An error would also stop `-replace` and `tofu destroy`, which are the ways out.
+pub(super) fn warnings(spec: &AppSpec, prior: &AppSpec, seen: &Private) -> Diagnostics {
+    let mut issues = check_change(spec, prior, &seen.observation);
+    for issue in &mut issues {
+        issue
+            .detail
+            .insert_str(0, "The apply refuses this change. ");
+    }
+    issues.extend(unused_image(spec, prior));
+    diagnose::warnings(&issues)
+}
+
+/// Returns the refusal of strict mode for an exclusive machine that doesn't say whether it keeps its root disk.
+pub(super) fn undeclared(config: &Value) -> Option<Diagnostic> {
+    let spec = model::declared(config).spec().ok()?;
+    let is_machine = !spec.image.is_oci();
+    (is_machine && spec.r#type == AppType::GenericExclusive && config.attr(ROOT_DISK).is_null()).then(|| {
+        let warning = Diagnostic::warning(format!("App {} doesn't say whether it keeps its root disk", spec.name))
+            .detail("Most changes replace its workload, and erase all data outside `volumes`.")
+            .at("image");
+        Rule::UndeclaredRootDisk.refuse(
+            warning,
+            "To keep the disk, set:\n\n  root_disk = { keep = true }\n\nTo start each generation from the image, set:\n\n  root_disk = { keep = false }",
+        )
+    })
+}

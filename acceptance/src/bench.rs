@@ -20,6 +20,7 @@ mod moves;
 mod networks;
 mod plan;
 mod rollout;
+mod root_disk;
 mod scale;
 mod secrets;
 mod service;
@@ -87,6 +88,7 @@ const BENCHMARKS: &[(&str, Benchmark)] = &[
     ("failover", failover::run),
     ("copies", copies::run),
     ("backups", backups::run),
+    ("root-disk", root_disk::run),
     ("plan", |context| on_one_server(context, plan::run)),
     ("tunnel", tunnel::run),
     ("devices", devices::run),

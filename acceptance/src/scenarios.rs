@@ -56,6 +56,7 @@ pub(crate) mod releases;
 mod replicas;
 mod restricted;
 mod rollout;
+pub(crate) mod root_disks;
 
 mod secrets;
 mod seeds;
@@ -111,6 +112,7 @@ pub fn all() -> Vec<Scenario> {
         convert_compose::SCENARIOS,
         convert_fleet::SCENARIOS,
         rollout::SCENARIOS,
+        root_disks::SCENARIOS,
         secrets::SCENARIOS,
         state::SCENARIOS,
         replicas::SCENARIOS,

@@ -84,6 +84,8 @@ fn expect_no_backup_secret_in_plan(context: &Context) -> Result<()> {
   replicas = 1
   image    = { alias = "db" }
   volumes  = { data = { path = "/data" } }
+
+  root_disk = { keep = false }
   backup = {
     repository         = "rest:http://127.0.0.1/db"
     every              = "1d"

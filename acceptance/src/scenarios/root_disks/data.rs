@@ -108,7 +108,7 @@ fn change(site: &Site, machine: &mut Machine) -> Result<()> {
 
 /// Moves the stopped machine to m3, and evacuates it from there to its standby on m2.
 fn move_away(site: &Site, machine: &Machine) -> Result<()> {
-    for line in ["stop box --yes", "move box m3 --yes", "start box"] {
+    for line in ["stop box", "move box m3 --yes", "start box"] {
         let printed = site.ctl(line)?;
         ensure!(!printed.contains("erases"), "{printed}");
     }

@@ -19,7 +19,7 @@ pub(super) const ORDER: &[&str] = &[
     "stacks",
     "jobs",
     "nas-shares",
-"virtual-machines",
+    "virtual-machines",
     "reach-your-app",
     "front-door",
     "images-and-registries",

@@ -4,6 +4,7 @@
 //! settings for cloud-init. An appliance has no such agent, and a blank disk has no system at all.
 
 use domain_fleet::observation::Workload;
+use domain_fleet::root_disk::kept::KeptState;
 use domain_fleet::store::rollout_record::RolloutRecord;
 use domain_spec::app::device::{Device, Devices, MOUNT_PREFIX};
 use domain_spec::app::{AppSpec, Kind};
@@ -76,12 +77,18 @@ impl Expectations {
     }
 
     /// Whether a trial of `workload` includes the expectations. A machine that serves, or that is being adopted, may have
-    /// data on its root disk, so they must not fail it.
-    pub fn apply_to(&self, workload: &Workload, spec: &AppSpec, work: &RolloutRecord) -> bool {
+    /// data on its root disk, so they must not fail it. The failed edit of a kept machine loses no data.
+    pub fn apply_to(
+        &self,
+        workload: &Workload,
+        spec: &AppSpec,
+        work: &RolloutRecord,
+        kept: Option<KeptState>,
+    ) -> bool {
+        let is_edited = matches!(kept, Some(KeptState::Edited { .. }));
         !self.is_empty()
-            && spec.adopts.is_empty()
             && workload.spec == spec.hash()
-            && !work.serves(workload)
+            && (is_edited || spec.adopts.is_empty() && !work.serves(workload))
     }
 
     pub fn unmet_by(&self, guest: &Guest) -> Vec<Unmet> {

@@ -78,10 +78,11 @@ impl<'a> Passes<'_, 'a> {
         let check = |target: ProbeTarget| async move {
             let mut probe =
                 health::probe(cluster, dialer, &target, &spec.effective_check(), secrets).await?;
+            let kept = observation.kept.get(&target.name).map(|one| one.state);
             if probe == Probe::Healthy
                 && observation
                     .workload(&target.name)
-                    .is_some_and(|one| guest.apply_to(one, spec, work))
+                    .is_some_and(|one| guest.apply_to(one, spec, work, kept))
             {
                 probe = Box::pin(health::guest::probe(cluster, &target.name, guest)).await?;
             }

@@ -17,6 +17,7 @@ use serde_json::json;
 const USAGE: &str = "usage:
   acceptance lab up [--members N] [--name SLUG]   bring up a lab that stays until it is taken down;
                                                   LAB_INCUS=7.0 in the environment: with the newer Incus and real programs
+                                                  --guest box1: with emulated virtual machines, and this image
   acceptance lab down [ID | --stale | --all]      take down the lab that this checkout brought up, a lab, those without a
                                                   runner, all
   acceptance lab list                             labs on this machine
@@ -77,18 +78,23 @@ fn main() -> ExitCode {
 
 fn lab_up(options: &[&str]) -> Result<()> {
     interrupt::listen()?;
-    let (mut members, mut slug) = (1, "hand");
+    let (mut members, mut slug, mut guests) = (1, "hand", Vec::new());
     for option in options.chunks(2) {
         match option {
             ["--members", number] => {
                 members = number.parse().context("--members needs a number")?
             }
             ["--name", name] => slug = name,
+            ["--guest", image] => guests.push(*image),
             _ => bail!("unknown option {}\n{USAGE}", option.join(" ")),
         }
     }
     eprintln!("Bringing up Incus; this takes up to a minute.");
-    let lab = Lab::up(slug, members)?;
+    let lab = if guests.is_empty() {
+        Lab::up(slug, members)?
+    } else {
+        Lab::up_with_guests(slug, members, &guests)?
+    };
     lab.connect_default_profile()?;
     if lab.first().incus() != Incus::V6 {
         // Don't drop the lab's image registry, because it must outlive this process. The lab's teardown stops it.

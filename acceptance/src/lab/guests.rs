@@ -32,7 +32,7 @@ impl Lab {
     pub(crate) const LAN_GUEST: &str = "10.99.0.150";
 
     /// Starts a lab that runs virtual machines, and has the images `guests` under their names.
-    pub(crate) fn up_with_guests(slug: &str, members: usize, guests: &[&str]) -> Result<Lab> {
+    pub fn up_with_guests(slug: &str, members: usize, guests: &[&str]) -> Result<Lab> {
         build(&[])?;
         let lab = Lab::up_with(slug, members, Incus::Vms)?;
         lab.members().iter().try_for_each(start_with_qemu)?;

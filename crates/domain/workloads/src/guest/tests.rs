@@ -88,6 +88,8 @@ fn strict_mode_fails_a_machine_that_serves_only_after_an_edit() {
     assert!(expected.apply_to(&workload, &spec, &work, None));
     work.slots.entry(Place::FIRST).or_default().serving = Some(workload.generation);
     assert!(!expected.apply_to(&workload, &spec, &work, None));
-let edited = KeptState::Edited { revert_restarts: true };
-assert!(expected.apply_to(&workload, &spec, &work, Some(edited)));
+    let edited = KeptState::Edited {
+        revert_restarts: true,
+    };
+    assert!(expected.apply_to(&workload, &spec, &work, Some(edited)));
 }

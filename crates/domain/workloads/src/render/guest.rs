@@ -2,6 +2,7 @@
 
 use domain_spec::app::device::Devices;
 use domain_spec::app::{AppSpec, Extension, Kind};
+use domain_spec::image::{ImageReference, disk};
 
 use super::{Rendered, Target};
 
@@ -11,9 +12,29 @@ const MAX_CREDENTIAL_BYTES: usize = 32 * 1024;
 /// The source of the disk from which cloud-init reads its settings.
 const CLOUD_INIT_SOURCE: &str = "cloud-init:config";
 
+const CLOUD_INIT_DEVICE: &str = "cloud-init";
+
 pub(super) fn render(rendered: &mut Rendered, spec: &AppSpec, target: &Target) {
     if spec.workload.kind == Kind::Vm && target.has(Extension::CREDENTIAL_FILES) {
         credentials(rendered, target);
+    }
+    // Other images may run today on members without `mkisofs`, which this disk needs.
+    if matches!(&spec.image.reference, ImageReference::Alias(name) if disk::is_image_name(name)) {
+        cloud_init_disk(rendered, spec, target);
+    }
+}
+
+/// A disk image has none of the templates through which the images of Incus get their settings for cloud-init.
+fn cloud_init_disk(rendered: &mut Rendered, spec: &AppSpec, target: &Target) {
+    let is_missing = |devices: &Devices| {
+        lacks_cloud_init_disk(spec, devices) && !devices.contains_key(CLOUD_INIT_DEVICE)
+    };
+    if is_missing(&rendered.devices) && is_missing(&target.profile_devices) {
+        let disk = [("type", "disk"), ("source", CLOUD_INIT_SOURCE)];
+        let disk = disk.map(|(key, value)| (key.to_owned(), value.to_owned()));
+        rendered
+            .devices
+            .insert(CLOUD_INIT_DEVICE.to_owned(), disk.into());
     }
 }
 
@@ -93,6 +114,23 @@ mod tests {
         );
         spec.workload.kind = Kind::Container;
         assert_eq!(credentials_of(&spec, extension), ["OWN=kept"]);
+    }
+
+    #[test]
+    fn only_a_disk_image_with_settings_for_cloud_init_gets_their_disk() {
+        let checksum = disk::Checksum::parse(&format!("sha256:{}", "ab".repeat(32)));
+        let of_disk = checksum.expect("a checksum").image();
+        for (image, key, has_disk) in [
+            (of_disk.clone(), "cloud-init.user-data", true),
+            (of_disk, "limits.cpu", false),
+            (machine().image, "cloud-init.user-data", false),
+        ] {
+            let mut spec = AppSpec { image, ..machine() };
+            spec.workload.config.insert(key.to_owned(), "1".to_owned());
+            let mut rendered = Rendered::default();
+            render(&mut rendered, &spec, &Target::default());
+            assert_eq!(rendered.devices.contains_key(CLOUD_INIT_DEVICE), has_disk);
+        }
     }
 
     #[test]

@@ -6,7 +6,7 @@ mod blockers;
 mod boots;
 mod effects;
 pub(crate) mod interrupted;
-mod machines;
+pub(crate) mod machines;
 mod orphaned;
 
 use crate::fixtures::stacks::{app, apply_stack, names_in};

@@ -12,6 +12,19 @@ use super::*;
 /// Starts a site with the exclusive virtual machine `web` on m1.
 pub(super) async fn with_machine() -> (Site, AppSpec) {
     let site = Site::with(&[]).await;
+    add_disk_image(&site).await;
+    let mut vm = AppSpec {
+        r#type: AppType::GenericExclusive,
+        image: spec("web", "disk").image,
+        ..pinned("web", "m1")
+    };
+    (vm.workload.kind, vm.live_migration, vm.replicas) = (Kind::Vm, true, Replicas::Count(1));
+    site.apply(&vm).await.expect("an app");
+    (site, vm)
+}
+
+/// Gives the cluster the image `disk` for virtual machines.
+pub(crate) async fn add_disk_image(site: &Site) {
     let client = &site.cluster.client;
     let disk = client
         .finish(image::upload(
@@ -28,14 +41,6 @@ pub(super) async fn with_machine() -> (Site, AppSpec) {
         .send(image::create_alias("default", "disk", fingerprint))
         .await
         .expect("an alias");
-    let mut vm = AppSpec {
-        r#type: AppType::GenericExclusive,
-        image: spec("web", "disk").image,
-        ..pinned("web", "m1")
-    };
-    (vm.workload.kind, vm.live_migration, vm.replicas) = (Kind::Vm, true, Replicas::Count(1));
-    site.apply(&vm).await.expect("an app");
-    (site, vm)
 }
 
 #[tokio::test(start_paused = true)]

@@ -43,6 +43,10 @@ impl Stopped {
         if new.stack == current.stack {
             current.protection.clone_from(&new.protection);
         }
+        // Otherwise a move or a destroy before the next start would erase the disk.
+        if new.keeps_root_disk() && current.replicas == new.replicas && !current.image.is_oci() {
+            current.root_disk.get_or_insert_default();
+        }
         let pending = (new != current).then(|| AppSpec {
             placement: declared.placement.clone(),
             ..new

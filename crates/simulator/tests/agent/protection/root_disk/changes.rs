@@ -2,13 +2,16 @@
 
 use domain_fleet::data::point::PointKind;
 use domain_spec::app::root_disk::RootDisk;
-use domain_spec::app::{AppSpec, Check};
+use domain_spec::app::{AppSpec, Check, Kind};
+use domain_workloads::power::Action;
+use reconcile::app::power;
 use serde_json::json;
-use simulator::server::Fate;
+use simulator::server::{Driver, Fate};
 use tokio::time::sleep;
 
 use super::{machine, with_machine};
 use crate::moves::interrupted::at_request;
+use crate::moves::machines::add_disk_image;
 use crate::protection::db;
 use crate::site::{Site, play, seconds, spec};
 
@@ -158,4 +161,33 @@ fn a_change_that_is_killed_at_any_request_keeps_the_disk() {
         };
         assert!((0..).take_while(|at| play(story(*at))).count() > 15);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_virtual_machine_restarts_if_incus_refuses_a_live_edit() {
+    let (site, mut vm) = (Site::on_driver(3, Driver::Btrfs).await, machine());
+    add_disk_image(&site).await;
+    (vm.workload.kind, vm.image) = (Kind::Vm, spec("db", "disk").image);
+    site.apply(&vm).await.expect("a machine");
+    site.control.write("db-g0", [1]);
+    let start = site.machine().await["last_used_at"].take();
+    site.apply(&with_memory(vm)).await.expect("a change");
+    let now = site.machine().await;
+    assert_ne!(now["last_used_at"], start);
+    assert_eq!(now["config"]["limits.memory"], "2GiB");
+    assert_eq!(site.records(), [1]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stopped_machine_becomes_kept_at_once() {
+    let site = with_machine(&disposable()).await;
+    Box::pin(power::run(&site.person(), "db", Action::Stop))
+        .await
+        .expect("a stop");
+    site.apply(&with_variable("MODE")).await.expect("a change");
+    site.destroy("db").await.expect("a destroy");
+    assert_eq!(
+        site.volumes_like("homelab-disk-"),
+        [(vec![1], "m1".to_owned())]
+    );
 }

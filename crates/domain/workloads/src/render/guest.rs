@@ -1,6 +1,7 @@
 //! Brings settings into a virtual machine, whose services inherit no environment from Incus.
 
 use domain_spec::app::device::Devices;
+use domain_spec::app::place::Place;
 use domain_spec::app::{AppSpec, Extension, Kind};
 use domain_spec::image::{ImageReference, disk};
 
@@ -14,6 +15,8 @@ const CLOUD_INIT_SOURCE: &str = "cloud-init:config";
 
 const CLOUD_INIT_DEVICE: &str = "cloud-init";
 
+const META_DATA: &str = "user.meta-data";
+
 pub(super) fn render(rendered: &mut Rendered, spec: &AppSpec, target: &Target) {
     if spec.workload.kind == Kind::Vm && target.has(Extension::CREDENTIAL_FILES) {
         credentials(rendered, target);
@@ -21,6 +24,32 @@ pub(super) fn render(rendered: &mut Rendered, spec: &AppSpec, target: &Target) {
     // Other images may run today on members without `mkisofs`, which this disk needs.
     if matches!(&spec.image.reference, ImageReference::Alias(name) if disk::is_image_name(name)) {
         cloud_init_disk(rendered, spec, target);
+    }
+    if spec.keeps_root_disk() {
+        lasting_instance_id(rendered, spec, target);
+    }
+}
+
+/// Incus writes the instance's name as its id onto the disk for cloud-init. After a move, the guest would then set itself
+/// up again, with new SSH host keys. Incus appends `user.meta-data`, and the later line counts.
+fn lasting_instance_id(rendered: &mut Rendered, spec: &AppSpec, target: &Target) {
+    let mut devices = rendered
+        .devices
+        .values()
+        .chain(target.profile_devices.values());
+    if devices.any(|device| {
+        device
+            .get("source")
+            .is_some_and(|source| source == CLOUD_INIT_SOURCE)
+    }) {
+        let first = spec.workload_name(&Place::FIRST, 0);
+        let declared = rendered
+            .expanded_config(target)
+            .get(META_DATA)
+            .cloned()
+            .unwrap_or_default();
+        let lines = format!("instance-id: {first}\nlocal-hostname: {first}\n{declared}");
+        rendered.config.insert(META_DATA.to_owned(), lines);
     }
 }
 
@@ -78,7 +107,7 @@ pub(crate) fn lacks_cloud_init_disk(spec: &AppSpec, devices: &Devices) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use domain_spec::app::place::Place;
+
     use domain_spec::app::secret::Secret;
 
     use super::*;
@@ -131,6 +160,33 @@ mod tests {
             render(&mut rendered, &spec, &Target::default());
             assert_eq!(rendered.devices.contains_key(CLOUD_INIT_DEVICE), has_disk);
         }
+    }
+
+    #[test]
+    fn cloud_init_finds_the_same_id_in_each_generation_of_a_kept_machine() {
+        let mut spec = AppSpec {
+            root_disk: Some(Default::default()),
+            ..machine()
+        };
+        let disk = [("source".to_owned(), CLOUD_INIT_SOURCE.to_owned())];
+        spec.workload.devices.insert("seed".to_owned(), disk.into());
+        spec.workload
+            .config
+            .insert(META_DATA.to_owned(), "a: b".to_owned());
+        let config = crate::render::render(
+            &spec,
+            &Place::FIRST,
+            3,
+            &[],
+            None,
+            &RenderContext::default(),
+        )
+        .config;
+        let first = spec.workload_name(&Place::FIRST, 0);
+        assert_eq!(
+            config[META_DATA],
+            format!("instance-id: {first}\nlocal-hostname: {first}\na: b")
+        );
     }
 
     #[test]

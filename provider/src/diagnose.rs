@@ -227,6 +227,10 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
             "`homelabctl status {name}` shows what runs now. Apply again when the member can mount the share. A corrected \
              password needs a higher `secrets_wo_version`."
         ),
+        Error::Rollout(RolloutError::RolloutFailed { failure, .. }) if failure.record.error.contains(domain_protection::lost::WOULD_START_EMPTY) => format!(
+            "The provider has created nothing. `homelabctl snapshots {name}` lists what you can restore. To start from the image \
+             instead, apply with `-replace`."
+        ),
         Error::Rollout(RolloutError::RolloutFailed { failure, .. }) if failure.record.is_reload => format!(
             "The provider has put the previous files back into {}. `homelabctl logs {name}` shows what the program said. \
              Correct the file or its `reload` and apply again, or undo your change.",

@@ -13,7 +13,8 @@ use tfplugin::{Applied, Attribute, Diagnostic, Diagnostics, Severity, Value};
 
 use crate::spelling::Spelling;
 
-/// All that `strict = true` refuses. A further rule needs a setting of its own, or it would break working projects.
+/// All that `strict = true` refuses before a change. `domain_workloads::guest` has the checks that it adds to a trial.
+/// A further rule needs a setting of its own, or it would break working projects.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Rule {
     UndeclaredVolume,

@@ -11,6 +11,7 @@ mod subfolder;
 mod transfer;
 
 use clap::Args;
+use domain_spec::app::AppSpec;
 use reconcile::observe::snapshot;
 
 use super::connection::Connection;
@@ -130,8 +131,13 @@ pub(super) async fn run(args: Cp) -> Result<String> {
     }
     let mut lines = copied?;
     after?;
+    let keeps_disk = look
+        .fleet
+        .app(app)
+        .spec()
+        .is_some_and(AppSpec::keeps_root_disk);
     lines.extend(
-        (!mounts.persists(path) && !mounts.persists(&target)).then(|| {
+        (!keeps_disk && !mounts.persists(path) && !mounts.persists(&target)).then(|| {
             format!("{path} is in no volume, so the next instance of the app won't have the copy.")
         }),
     );

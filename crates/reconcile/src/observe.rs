@@ -20,6 +20,7 @@ use domain_fleet::observation::{
     self, Dispute, Index, ListedInstance, Member, Nics, Observation, ObservedVolume, Workload,
     moves,
 };
+use domain_fleet::root_disk::carrier;
 use domain_fleet::store::rollout_record::RolloutRecord;
 use domain_spec::app::{is_volume_name, key};
 use domain_spec::value::size;
@@ -290,6 +291,7 @@ pub(crate) fn app_volume(pool: &str, volume: volume::Volume) -> Option<(String, 
         owner: crate::app::volume::last_owner_and_mode(&volume.config).0,
         is_new: key(key::NEW).is_some_and(|text| !text.is_empty()),
         is_detached: volume.used_by.is_empty(),
+        instance: volume.config.get(carrier::INSTANCE).cloned(),
         volume: of,
         pool: pool.to_owned(),
         member: Some(volume.location).filter(|location| !location.is_empty() && location != "none"),

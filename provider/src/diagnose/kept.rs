@@ -14,6 +14,9 @@ pub(crate) fn unfinished(name: &str) -> Diagnostic {
 /// Warns that a destroy kept the app's volumes, and lists the commands that delete them.
 pub(crate) fn volumes_kept(name: &str, project: &str, volumes: &[ObservedVolume]) -> Diagnostic {
     let command = |one: &ObservedVolume| {
+        if let Some(instance) = &one.instance {
+            return format!("\n  incus delete {instance} --project {project}");
+        }
         let target = one
             .member
             .as_ref()
@@ -27,7 +30,7 @@ pub(crate) fn volumes_kept(name: &str, project: &str, volumes: &[ObservedVolume]
     };
     Diagnostic::warning(format!("The destroy kept the volumes of app {name}")).detail(format!(
         "A new app with the same name reuses these volumes. If you want to delete their data, run:\n{}\n\n\
-         Standby copies and rescue volumes stay too. Their names in `incus storage volume list POOL` begin with `homelab.`.",
+         Standby copies and rescue volumes stay too. Their names in `incus storage volume list POOL` begin with `homelab`.",
         volumes.iter().map(command).collect::<String>()
     ))
 }

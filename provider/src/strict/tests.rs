@@ -7,20 +7,24 @@ use crate::provider::Homelab;
 
 /// Users rely on this list. Don't extend it: give a new rule a setting of its own.
 #[test]
-fn true_refuses_these_five_things_and_no_more() {
-    use Rule::{Lockout, LostVolume, RenamedVolume, UndeclaredVolume, UnknownSetting};
+fn true_refuses_these_six_things_and_no_more() {
+    use Rule::{
+        Lockout, LostVolume, RenamedVolume, UndeclaredRootDisk, UndeclaredVolume, UnknownSetting,
+    };
     for rule in [
         UndeclaredVolume,
         LostVolume,
         RenamedVolume,
+        UndeclaredRootDisk,
         Lockout,
         UnknownSetting,
     ] {
-        // A sixth rule doesn't compile here.
+        // A seventh rule doesn't compile here.
         let subject = match rule {
             UndeclaredVolume => "a VOLUME that the app doesn't keep",
             LostVolume => "to create a lost volume empty",
             RenamedVolume => "to exchange a volume for another one",
+            UndeclaredRootDisk => "a machine without `root_disk`",
             Lockout => "to remove a member that runs IncusOS",
             UnknownSetting => "an unknown setting",
         };

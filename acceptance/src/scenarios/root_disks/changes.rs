@@ -90,7 +90,13 @@ pub(super) fn imported_container(context: &Context) -> Result<()> {
     site.deploy(&machine.hcl().replace(VERSION_1, VERSION_2))?
         .says("the new image changes nothing")?;
     ensure!(site.observer.read_file("mine", "/added")? == "new");
-    site.workspace.destroy_after_empty_plan()?;
+    machine.more.clear();
+    site.deploy(&machine.hcl())?
+        .says("keeps files that it no longer declares")?;
+    site.workspace
+        .destroy()?
+        .succeeded()?
+        .says("incus delete homelab-disk-")?;
 
     let strict = site
         .block()
@@ -101,7 +107,8 @@ pub(super) fn imported_container(context: &Context) -> Result<()> {
         .apply_fails_with("doesn't say whether it keeps its root disk")?;
 
     machine.more = "on_destroy = { delete_volumes = true }".to_owned();
-    site.deploy(&machine.hcl())?;
+    site.deploy(&machine.hcl())?
+        .says("has left its root disk")?;
     machine.expect_note(&site, "kept")?;
     site.workspace.destroy_after_empty_plan()?;
     let left = site.observer.instances("default")?;

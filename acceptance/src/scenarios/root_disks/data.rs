@@ -19,7 +19,8 @@ pub(super) fn run(context: &Context, guest: Guest) -> Result<()> {
         let (site, _mirror) = cluster(context, &machine, "kept", 3)?;
         let server = site.lab.rest_server_in(backups.path())?;
         machine.more = on_member("m2", &server) + STANDBY;
-        site.deploy(&(machine.hcl() + &quick_agent()))?;
+        site.deploy(&(machine.hcl() + &quick_agent()))?
+            .says_not("Only the volumes")?;
         machine.write_note(&site, "kept")?;
         change(&site, &mut machine).context("changing the machine")?;
         let before = identity(&site)?;

@@ -188,6 +188,9 @@ pub struct ObservedVolume {
     /// Whether no instance uses the volume.
     #[serde(skip)]
     pub is_detached: bool,
+    /// The instance whose root disk the volume is.
+    #[serde(skip)]
+    pub instance: Option<String>,
 }
 
 /// A workload's state, derived from its power state and its member's status.

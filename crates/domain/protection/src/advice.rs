@@ -124,18 +124,23 @@ pub fn uncovered(spec: &AppSpec, protection: &Protection) -> Option<Issue> {
         .map(|(name, _)| format!("the disk {name}"));
     let places: Vec<String> = folders
         .chain(disks)
-        .chain(["the root disk".to_owned()])
+        .chain((!spec.keeps_root_disk()).then(|| "the root disk".to_owned()))
         .collect();
-    let mut detail = format!(
-        "Snapshots, copies and backups cover only `volumes`. They leave out {}.",
-        places.join(", ")
-    );
+    let covered = if spec.keeps_root_disk() {
+        "the root disk and `volumes`"
+    } else {
+        "`volumes`"
+    };
+    let mut detail = format!("Snapshots, copies and backups cover only {covered}.");
+    if !places.is_empty() {
+        detail += &format!(" They leave out {}.", places.join(", "));
+    }
     let tie = ties(spec)
         .into_iter()
         .next()
         .filter(|_| protection.standby.is_some());
     // The root disk of an OCI container holds no data, so that alone needs no warning.
-    if spec.image.is_oci() && places.len() == 1 && tie.is_none() {
+    if (places.is_empty() || spec.image.is_oci() && places.len() == 1) && tie.is_none() {
         return None;
     }
     if let Some(tie) = tie {

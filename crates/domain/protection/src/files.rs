@@ -1,6 +1,7 @@
 //! Finds the volume of a point that has a path, as an app sees that path.
 
-use domain_fleet::data::point::Point;
+use domain_fleet::data::point::{Point, PointKind};
+use domain_fleet::root_disk::carrier::{ARCHIVE, is_root_disk};
 use domain_fleet::site::Site;
 use domain_fleet::volume_copy::{MOUNT_PATH, Source};
 use domain_spec::app::device::join_source;
@@ -114,6 +115,12 @@ pub fn locate<'a>(
     match &found[..] {
         [((_, depth), volume, subpath)] => {
             let inner = [subpath.as_slice(), &wanted[*depth..]].concat();
+            let is_archive = point.kind == PointKind::Backup && is_root_disk(&volume.name);
+            if is_archive && inner.first().is_some_and(|name| *name != ARCHIVE) {
+                return Err(format!(
+                    "{point} has the root disk as one archive. Fetch /{ARCHIVE}, and unpack it with `tar`"
+                ));
+            }
             Ok(Some((volume, format!("/{}", inner.join("/")))))
         }
         [] if wanted.is_empty()
@@ -140,7 +147,6 @@ fn parts(path: &str) -> Vec<&str> {
 
 #[cfg(test)]
 mod tests {
-    use domain_fleet::data::point::PointKind;
     use domain_spec::value::moment::Moment;
 
     use super::*;

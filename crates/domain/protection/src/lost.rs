@@ -47,11 +47,14 @@ pub enum OnLoss {
     CreateEmpty,
 }
 
+/// The words by which a reader of a recorded failure recognises [`check_is_new`].
+pub const WOULD_START_EMPTY: &str = "is gone, so it would start empty";
+
 /// Fails if this volume, which is about to be created, would replace a lost one.
 pub fn check_is_new(fleet: &Fleet, spec: &AppSpec, volume: &str) -> Result<(), String> {
     if spec.replicas == Replicas::Count(1) && has_had_data(fleet, &spec.name, volume) {
         return Err(format!(
-            "its volume {volume} is gone, so it would start empty. `homelabctl status` says how to get the data back"
+            "its volume {volume} {WOULD_START_EMPTY}. `homelabctl status` says how to get the data back"
         ));
     }
     Ok(())

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use domain_fleet::data::backup::stored::backup_path;
+use domain_fleet::root_disk::carrier::ARCHIVE;
 use domain_fleet::volume_copy::StoredVolume;
 use domain_workloads::render::parents;
 use incus::file::{self, Content, File, Owner};
@@ -21,7 +22,7 @@ const EXPORT: &str = "homelab";
 
 /// Returns the path of the archive in a backup of the live volume `origin`.
 fn path(origin: &str) -> String {
-    format!("{}/instance.tar.gz", backup_path(origin))
+    format!("{}/{ARCHIVE}", backup_path(origin))
 }
 
 /// Writes the archive of the disk `clone` into `container`.

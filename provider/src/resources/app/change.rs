@@ -172,6 +172,10 @@ pub(super) async fn delete(
             if !removed.left.is_empty() {
                 warnings.push(diagnose::volumes_left(&name, &removed.left));
             } else if !kept.is_empty() {
+                // The destroy has given a kept root disk to another instance.
+                let kept = reconcile::observe::volumes(cluster, &name)
+                    .await
+                    .unwrap_or(kept);
                 warnings.push(diagnose::volumes_kept(&name, &cluster.project, &kept));
             }
             warnings

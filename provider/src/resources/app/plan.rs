@@ -103,6 +103,7 @@ fn plan_create(plan: &mut Plan<'_>, spec: Option<&AppSpec>) {
         &RolloutRecord::default(),
         Moment(0),
     ));
+    steps.extend(super::root_disk::creation_step(spec));
     steps.extend(known::service_steps(&[], spec.ports(), false));
     plan.set("rollout_steps", texts(steps));
 }

@@ -4,7 +4,7 @@ use domain_spec::app::declared::DeclaredRootDisk;
 use domain_spec::app::root_disk::ROOT_DISK;
 use domain_spec::app::{AppSpec, AppType};
 use domain_spec::value::given::Given;
-use domain_workloads::preflight::root_disk::{check_change, unused_image};
+use domain_workloads::preflight::root_disk::{check_change, undeclared_files, unused_image};
 use tfplugin::{Attribute, Diagnostic, Diagnostics, Value};
 
 use super::model;
@@ -45,10 +45,16 @@ pub(super) fn warnings(spec: &AppSpec, prior: &AppSpec, seen: &Private) -> Diagn
     for issue in &mut issues {
         issue
             .detail
-            .insert_str(0, "The apply refuses this change. ");
+            .insert_str(0, "Without `-replace`, the apply refuses this change. ");
     }
     issues.extend(unused_image(spec, prior));
+    issues.extend(undeclared_files(spec, prior));
     diagnose::warnings(&issues)
+}
+
+/// The plan of a new app has not seen the cluster, so it names both ways.
+pub(super) fn creation_step(spec: &AppSpec) -> Option<String> {
+    spec.keeps_root_disk().then(|| "replica 0: if an earlier app of this name has left its root disk, boot that instead of the image".to_owned())
 }
 
 /// Returns the refusal of strict mode for an exclusive machine that doesn't say whether it keeps its root disk.

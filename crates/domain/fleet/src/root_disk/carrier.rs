@@ -21,6 +21,9 @@ use crate::volume_copy::{DATA_OF, ORIGIN, ROLE, Role};
 /// The end of the name of each volume that is a root disk.
 pub const SUFFIX: &str = "-root_disk";
 
+/// The only file of a root disk in a backup.
+pub const ARCHIVE: &str = "instance.tar.gz";
+
 /// The key with the name of the live volume. It marks the storage volume of an instance as ours.
 pub const LIVE_NAME: &str = "user.homelab.disk";
 
@@ -148,12 +151,12 @@ mod tests {
 
     #[test]
     fn a_copy_with_inherited_keys_does_not_look_live() {
-        let (name, config) = as_volume("homelab-copy-17-1", &keys_of_workload()).unwrap();
+        let (name, config) = as_volume("homelab-copy-17-1", &keys_of_workload()).expect("a disk");
         assert_eq!(config.get(key::APP), None);
         assert_eq!(
             [ROLE, DATA_OF, ORIGIN].map(|key| &config[key]),
             ["copy", "app-home", "home-root_disk"]
         );
-        assert_eq!(of_copy(&name).unwrap(), "homelab-copy-17-1");
+        assert_eq!(of_copy(&name).expect("a disk"), "homelab-copy-17-1");
     }
 }

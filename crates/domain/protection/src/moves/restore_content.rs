@@ -34,10 +34,21 @@ impl RestoreRequest {
             .iter()
             .filter(|(new, origin)| origin.is_none() && is_root_disk(&new.name));
         reasons.extend(blank.map(|(new, _)| {
-            format!(
-                "{} has no data for {}, and a root disk can't start empty",
-                self.point, new.name
-            )
+            let (point, unit) = (&self.point, self.unit.argument());
+            let lack = format!("{point} has no data for {}", new.name);
+            if live
+                .iter()
+                .any(|one| one.name == new.name && site.is_reachable(&one.member))
+                && !self.is_failover
+                && !point.member.is_empty()
+            {
+                format!(
+                    "{lack}. To bring today's disk along, run `homelabctl move {unit} {}` first",
+                    point.member
+                )
+            } else {
+                format!("{lack}, and a root disk can't start empty")
+            }
         }));
         pairs.sort_by(|one, other| one.0.name.cmp(&other.0.name));
         let origins = pairs

@@ -141,6 +141,7 @@ mod tests {
             owner: None,
             is_new: false,
             is_detached: false,
+            instance: None,
         }
     }
 

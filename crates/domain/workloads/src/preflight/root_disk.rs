@@ -76,6 +76,20 @@ pub fn unused_image(spec: &AppSpec, before: &AppSpec) -> Option<Issue> {
     })
 }
 
+/// Warns of files that leave the declaration. Each may have replaced a file that the system needs, so it stays.
+pub fn undeclared_files(spec: &AppSpec, before: &AppSpec) -> Option<Issue> {
+    let gone = before
+        .files
+        .keys()
+        .filter(|path| !spec.files.contains_key(*path));
+    let (app, paths) = (&spec.name, Vec::from_iter(gone.cloned()).join(", "));
+    (spec.keeps_root_disk() && !paths.is_empty()).then(|| Issue::new(
+attribute("files"),
+format!("App {app} keeps files that it no longer declares"),
+format!("These files stay on its root disk, with any secret in them: {paths}. Delete them with `homelabctl exec {app} -- rm PATH`."),
+))
+}
+
 pub(super) fn check_cluster(spec: &AppSpec, facts: &Facts, seen: &Observation) -> Vec<Issue> {
     if !spec.keeps_root_disk() {
         return Vec::new();
@@ -133,7 +147,9 @@ fn check_only_disk(spec: &AppSpec, seen: &Observation) -> Option<Issue> {
     Some(issue(
         format!("App {} has two root disks", spec.name),
         format!(
-            "An earlier app has left {}. To keep the disk of {} instead, delete the earlier one as `homelabctl status` says. To return to the earlier one, apply with `-replace`.",
+            "An earlier app has left {0}. To keep the disk of {1}, delete the earlier one as `homelabctl status` says. Another \
+             app with `root_disk` can take its data first: `homelabctl restore OTHER --from {0}`. To erase the disk of {1} and \
+             return to the earlier one, apply with `-replace`.",
             stored.name, running.name
         ),
     ))

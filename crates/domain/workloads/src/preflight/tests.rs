@@ -63,6 +63,7 @@ fn data_volume(pool: &str, member: &str) -> ObservedVolume {
         owner: None,
         is_new: false,
         is_detached: false,
+        instance: None,
     }
 }
 

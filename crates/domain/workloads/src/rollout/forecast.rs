@@ -248,6 +248,7 @@ impl Simulation<'_> {
                 owner: None,
                 is_new: false,
                 is_detached: false,
+                instance: None,
             }),
             Step::ResizeVolume { name, size, .. } => {
                 let mut volumes = self.observation.volumes.iter_mut();

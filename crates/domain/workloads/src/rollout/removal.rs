@@ -178,6 +178,7 @@ mod tests {
                 owner: None,
                 is_new: false,
                 is_detached: false,
+                instance: None,
             }
         };
         let pool_of = |name: &str| (name == "data").then(|| "local".to_owned());

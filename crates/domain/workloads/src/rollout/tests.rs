@@ -154,6 +154,7 @@ fn fixture_with(beside: &str, words: &str) -> Fixture {
                 owner: None,
                 is_new: false,
                 is_detached: false,
+                instance: None,
             }),
             ["unmade", place, generation] => {
                 there.trial(place, generation, "0s", REVISION);

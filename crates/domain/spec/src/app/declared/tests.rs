@@ -287,6 +287,7 @@ fn reports_all_issues_at_once() {
 #[test]
 fn unknown_values_cause_no_issues() {
     let unknown = Declared {
+        root_disk: Given::Unknown,
         networking: DeclaredNetworking {
             private_networks: Given::Unknown,
             private_aliases: Given::Unknown,

@@ -19,7 +19,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "rollout",
         needs: &[],
         seconds: 35,
-        tier: Tier::Test,
+        tier: Tier::Scenarios,
         run: |context| promote_and_revert(context, &HTTP),
     },
     Scenario {

@@ -53,7 +53,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "real",
         needs: &[Need::Incus7, Need::OpenTofu],
         seconds: 90,
-        tier: Tier::Test,
+        tier: Tier::Scenarios,
         run: readme::machines,
     },
     Scenario {

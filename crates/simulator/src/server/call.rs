@@ -11,8 +11,7 @@ use serde::de::DeserializeOwned;
 use super::answer::ApiError;
 
 /// The supported query parameters. Any other parameter fails the request, so that none is silently ignored.
-const KNOWN: [&str; 9] = [
-    "filter",
+const KNOWN: [&str; 8] = [
     "force",
     "project",
     "all-projects",
@@ -84,8 +83,10 @@ impl Call {
     /// Whether the request has a query parameter or recursion level that the simulator doesn't support.
     pub(super) fn is_unsupported(&self) -> bool {
         let recursion = self.query.get("recursion").map(String::as_str);
-        !self.query.keys().all(|key| KNOWN.contains(&key.as_str()))
-            || !matches!(recursion, None | Some("0" | "1"))
+        let lists_volumes = self.path.last().is_some_and(|last| last == "volumes");
+        let is_known =
+            |key: &String| KNOWN.contains(&key.as_str()) || key == "filter" && lists_volumes;
+        !self.query.keys().all(is_known) || !matches!(recursion, None | Some("0" | "1"))
     }
 
     pub(super) fn json<T: DeserializeOwned>(&self) -> Result<T, ApiError> {

@@ -203,8 +203,15 @@ pub(super) fn exclusive_app(run: Conformance) -> Conformance {
             Value::Map([("data".to_owned(), Value::object(data))].into())
         })
     });
+    let root_disks = [(true, Value::from("8GiB")), (false, Value::Null)]
+        .map(|(keep, size)| Value::object([("keep", keep.into()), ("size", size)]));
     run.only(name)
         .hint(name, "type", ["generic-exclusive"])
+        // One name gives updates instead of replacements.
+        .hint(name, "name", ["db"])
+        // A kept root disk needs one replica.
+        .hint(name, "replicas", ["1", "1", "1", "2"])
+        .hint(name, "root_disk", root_disks)
         .hint(name, "volumes", volumes)
         .hint(name, "workload.kind", ["container"])
         .always(name, ["type", "volumes"])

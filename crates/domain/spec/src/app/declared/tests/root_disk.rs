@@ -37,7 +37,7 @@ fn only_a_kept_root_disk_has_a_size() {
 #[test]
 fn names_all_reasons_against_keeping_a_root_disk() {
     let declared = Declared {
-        r#type: known("generic"),
+        r#type: known("generic-stateless"),
         replicas: known("2"),
         image: Given::Known(DeclaredImage {
             reference: known("docker.io/library/nginx:1"),

@@ -72,6 +72,13 @@ pub fn needs_freeze(site: &Site, volumes: &[StoredVolume]) -> bool {
     volumes.len() > 1 || !volumes.iter().all(is_atomic)
 }
 
+/// Whether a freeze would fail, because one of the unit's workloads is among those that are `switching` on or off.
+pub fn must_wait(site: &Site, volumes: &[StoredVolume], switching: &[String]) -> bool {
+    let mut workloads = with_volumes(site).flat_map(|(_, seen)| &seen.workloads);
+    needs_freeze(site, volumes)
+        && workloads.any(|one| one.status.is_reachable() && switching.contains(&one.name))
+}
+
 /// Returns the running workloads and jobs that mount a volume.
 pub fn writers(site: &Site) -> Workloads {
     let running = |(app, seen): &(String, Observation)| {

@@ -4,8 +4,12 @@ use domain_fleet::data::point::PointKind;
 use domain_fleet::store::failed_upgrades::FailedUpgrades;
 use domain_fleet::store::{AppRecord, Fleet};
 use domain_fleet::unit::Unit;
+use domain_protection::snapshot::must_wait;
 use domain_protection::upgrade::{is_unattended, is_upgrade};
 use domain_spec::app::AppSpec;
+use domain_workloads::rollout::PROBE_INTERVAL;
+use incus::operation::{self, Operation, Progress};
+use tokio::time::sleep;
 
 use super::record;
 use super::snapshot::{self, Subject, log_leftover};
@@ -81,11 +85,44 @@ pub(crate) async fn keep_failed(cluster: &Cluster, app: &str, fleet: &Fleet) -> 
     }
 }
 
+/// Returns the instances that Incus is starting or stopping, for example for an apply that was killed.
+async fn switching_instances(cluster: &Cluster) -> Result<Vec<String>, Error> {
+    let mut all = cluster
+        .client
+        .send(operation::list(&cluster.project))
+        .await?;
+    all.retain(|one| {
+        one.progress() == Progress::Running
+            && matches!(one.instance_verb(), Some("start" | "stop" | "restart"))
+    });
+    Ok(all
+        .iter()
+        .flat_map(Operation::instances)
+        .map(str::to_owned)
+        .collect())
+}
+
 async fn take_snapshot(context: &Context, unit: &Unit, run: &str) -> Result<(), Error> {
-    let subject = Subject::read(context, unit).await?;
-    if subject.volumes.is_empty() || subject.record.upgrade_run.as_deref() == Some(run) {
-        return Ok(());
-    }
+    let subject = loop {
+        // The operations come first, so that one that ends in between is not missed.
+        let switching = retry_transient(|| switching_instances(&context.cluster)).await?;
+        let subject = Subject::read(context, unit).await?;
+        if subject.volumes.is_empty() || subject.record.upgrade_run.as_deref() == Some(run) {
+            return Ok(());
+        }
+        if !must_wait(&subject.site, &subject.volumes, &switching) {
+            break subject;
+        }
+        drop(subject);
+        context
+            .deadline
+            .wait_for(
+                unit.name(),
+                "waiting for a start or a stop",
+                sleep(PROBE_INTERVAL),
+            )
+            .await?;
+    };
     let point = subject.point(unit, PointKind::Upgrade);
     record::update(context, unit, |record| {
         record.pending.extend(

@@ -37,7 +37,8 @@ pub(super) fn with_agent(context: &Context) -> Result<()> {
     let devices = format!(
         r#"eth0 = {{ type = "nic", network = "{NETWORK}" }}, raw = {{ type = "disk", pool = "{POOL}", source = "raw" }}"#
     );
-    let more = format!("{VOLUME}secrets_wo = {{ TOKEN = \"{SECRET}\" }}");
+    let more =
+        format!("{VOLUME}root_disk = {{ keep = false }}\nsecrets_wo = {{ TOKEN = \"{SECRET}\" }}");
     let apply = |is_strict: bool, image: &str, health: &str| {
         let provider = site
             .block()

@@ -25,7 +25,10 @@ impl<'a> Pass<'a> {
                 if restarts && !is_down(workload) {
                     return Some(self.stop(workload));
                 }
-                DiskAction::Revert.of(workload)
+                let mut decision = self.with_steps(vec![DiskAction::Revert.of(workload)]);
+                // The failed settings have ended the workload. The agent may start it only if the record says so.
+                decision.work.adopt_stops(self.observation, self.now);
+                return Some(decision);
             }
             Slot::OnTrial {
                 candidate,

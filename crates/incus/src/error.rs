@@ -107,11 +107,6 @@ impl Error {
             if message.contains(r#"busy running a "migrate" operation"#) || message.contains("already being migrated"))
     }
 
-    /// Whether Incus has refused a deletion because of `security.protection.delete`.
-    pub fn is_instance_protected(&self) -> bool {
-        matches!(self, Self::Refused { message, .. } | Self::OperationFailed { message, .. } if message.contains("Instance is protected"))
-    }
-
     /// Whether Incus has refused a command because the instance is frozen.
     pub fn is_instance_frozen(&self) -> bool {
         matches!(self, Self::Refused { message, .. } if message.contains("Instance is frozen"))

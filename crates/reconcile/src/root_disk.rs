@@ -10,7 +10,6 @@ mod workload;
 use domain_fleet::root_disk::carrier::{self, INSTANCE, LIVE_NAME};
 use domain_fleet::volume_config::Config;
 use domain_spec::app::Kind;
-use domain_spec::app::keys::PROTECTION;
 use incus::storage::root;
 use incus::storage::volume::Volume;
 use incus::{UpgradedStream, file, instance};
@@ -96,18 +95,12 @@ pub(crate) async fn delete(fence: &Fence<'_>, at: Location<'_>) -> Result<(), Er
         return Ok(());
     };
     disk.check_unused(at.name)?;
-    let delete = || fence.finish(instance::delete(&fence.cluster().project, &disk.instance));
-    match delete().await {
-        // An interrupted `detach` has left the protection.
-        Err(Error::Incus(error)) if error.is_instance_protected() => {
-            machine::patch(fence, &disk.instance, |_| {
-                [(PROTECTION.to_owned(), String::new())].into()
-            })
-            .await?;
-            delete().await.map(drop)
-        }
-        result => ignore_not_found(result),
-    }
+    ignore_not_found(workload::finish_detach(fence, &disk.instance).await)?;
+    ignore_not_found(
+        fence
+            .finish(instance::delete(&fence.cluster().project, &disk.instance))
+            .await,
+    )
 }
 
 /// Changes the keys of a disk that no workload uses, and then its name.
@@ -128,6 +121,7 @@ pub(crate) async fn rename(
         keys.insert(LIVE_NAME.to_owned(), name.to_owned());
         carrier::of_live_volume(clock::unique())
     });
+    workload::finish_detach(fence, &disk.instance).await?;
     disk.configure(fence, &keys).await?;
     fence
         .finish(instance::rename(&cluster.project, &disk.instance, &carrier))

@@ -132,11 +132,16 @@ pub(crate) async fn detach(fence: &Fence<'_>, name: &str) -> Result<bool, Error>
     fence
         .finish(instance::rename(&fence.cluster().project, name, carrier))
         .await?;
+    finish_detach(fence, carrier).await?;
+    Ok(true)
+}
+
+/// Removes the keys of a workload from a carrier. An interrupted [`detach`] leaves them, with the delete protection.
+pub(super) async fn finish_detach(fence: &Fence<'_>, carrier: &str) -> Result<(), Error> {
     machine::patch(fence, carrier, |_| {
         WORKLOAD_KEYS
             .map(|key| (key.to_owned(), String::new()))
             .into()
     })
-    .await?;
-    Ok(true)
+    .await
 }

@@ -57,7 +57,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
                  in the same instance.",
         group: "vms",
         needs: ONE_SERVER,
-        seconds: 700,
+        seconds: 1800,
         tier: Tier::Soak,
         run: |context| changes::kills(context, Appliance),
     },

@@ -1,4 +1,4 @@
-//! Takes the address of a virtual machine that migrates to this member, whoever has begun the migration.
+//! Takes the address of a virtual machine that migrates to this member. This also covers `incus move` and evacuations.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use domain_automation::agent::READ_TIMEOUT;
 use domain_workloads::address::migration::Arrival;
-use reconcile::service::migration::{Incoming, incoming};
+use reconcile::service::migration::{IncomingMigration, incoming};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
@@ -53,7 +53,7 @@ pub(super) async fn follow_all(
 }
 
 /// Follows one migration to its end, and returns its id.
-async fn follow(lan: Arc<Lan>, migration: Incoming) -> String {
+async fn follow(lan: Arc<Lan>, migration: IncomingMigration) -> String {
     let Arrival {
         workload,
         listen,

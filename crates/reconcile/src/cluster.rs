@@ -117,7 +117,7 @@ pub(crate) struct Shared {
     pub(crate) builds: crate::image::Builds,
     /// The set of copies and the workload whose image this process has last prepared on another member, by app.
     pub(crate) preloaded: Mutex<std::collections::BTreeMap<String, (String, String)>>,
-    pub(crate) root_disks: crate::root_disk::Sighting,
+    pub(crate) root_disks: crate::root_disk::Presence,
     /// The stream of instance events.
     pub(crate) events: SharedEvents,
 }

@@ -4,7 +4,7 @@
 pub(crate) mod archive;
 mod copy;
 pub(crate) mod machine;
-mod sighting;
+mod presence;
 mod workload;
 
 use domain_fleet::root_disk::carrier::{self, INSTANCE, LIVE_NAME};
@@ -22,7 +22,7 @@ use crate::error::{Error, ignore_not_found};
 use crate::volume_copy::on;
 
 pub(crate) use copy::{clone, copy};
-pub(crate) use sighting::Sighting;
+pub(crate) use presence::Presence;
 pub(crate) use workload::{attach, claim, detach};
 
 /// A root disk, and the instance that has it now.

@@ -171,6 +171,8 @@ impl Unmet {
 pub fn default_check_warning(spec: &AppSpec, is_enforced: bool) -> Option<Issue> {
     let effect = if is_enforced {
         "With `strict = true`, a new generation then fails unless incus-agent answers in it."
+    } else if spec.keeps_root_disk() {
+        "The default check passes even if the disk doesn't boot, so the rollout keeps settings that break the machine."
     } else {
         "The default check passes even if the disk doesn't boot, and the rollout then deletes the working machine."
     };

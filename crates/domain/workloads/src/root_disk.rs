@@ -20,7 +20,7 @@ use crate::render::CLUSTER_GROUP;
 use crate::render::root::is_root;
 
 pub use carrier::{WORKLOAD_KEYS, workload_keys};
-pub use edit::{Previous, SavedFile};
+pub use edit::{PreviousSettings, SavedFile};
 
 /// What one request replaces in an instance. It has no `Debug`, because the values may be secrets.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

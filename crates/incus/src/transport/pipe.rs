@@ -1,10 +1,8 @@
 //! Sends the body of one response as the body of another request.
 
+use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
-use hyper::client::conn::http1;
-use hyper_util::rt::TokioIo;
 
-use super::connect::connect;
 use super::{ConnectionPool, Failure, UpgradeError, collect, message};
 use crate::envelope::Reply;
 use crate::error::TransportError;
@@ -44,16 +42,14 @@ impl ConnectionPool {
     ) -> Result<Reply, TransportError> {
         let send = async {
             let message = message(request, &self.endpoint).map_err(TransportError::Unwritable)?;
-            let stream = connect(&self.endpoint, &self.trusted).await?;
-            let (mut sender, driver) = http1::handshake(TokioIo::new(stream.io))
-                .await
-                .map_err(TransportError::Broken)?;
-            tokio::spawn(driver);
-            let answer = sender
+            let mut connection = self.open().await?;
+            let body = body.map_err(std::io::Error::other).boxed_unsync();
+            let answer = connection
+                .sender
                 .send_request(message.map(|_| body))
                 .await
                 .map_err(TransportError::Broken)?;
-            let collected = collect(answer, stream.peer, request.max_response_size).await;
+            let collected = collect(answer, connection.peer, request.max_response_size).await;
             Ok(collected.map_err(Failure::cause)?.0)
         };
         let limit = request.response_timeout;

@@ -38,7 +38,7 @@ pub(crate) async fn copy(
     // A refresh keeps the settings of the copy, but the disk may have grown.
     if let Some(copy) = super::find(cluster, location(&new)).await? {
         machine::update(fence, &copy.instance, |machine| {
-            Some(machine.with_devices(&post.devices))
+            machine.with_devices(&post.devices)
         })
         .await?;
     }

@@ -43,18 +43,19 @@ pub(super) fn convert(instance: Instance) -> Machine {
     }
 }
 
-/// Replaces the settings with those that `change` returns, if any.
+/// Replaces the settings with those that `change` returns. Writes nothing if they are the same.
 pub(crate) async fn update(
     fence: &Fence<'_>,
     name: &str,
-    change: impl Fn(&Machine) -> Option<Settings>,
+    change: impl Fn(&Machine) -> Settings,
 ) -> Result<(), Error> {
     let mut attempts = 1;
     loop {
         let (mut tagged, machine) = read(fence.cluster(), name).await?;
-        let Some(new) = change(&machine).filter(|new| *new != machine.own) else {
+        let new = change(&machine);
+        if new == machine.own {
             return Ok(());
-        };
+        }
         tagged.instance = Instance {
             description: new.description,
             config: Some(new.config),
@@ -86,7 +87,7 @@ pub(crate) async fn patch(
         let mut new = machine.own.clone();
         new.config.extend(keys(machine));
         new.config.retain(|_, value| !value.is_empty());
-        Some(new)
+        new
     })
     .await
 }

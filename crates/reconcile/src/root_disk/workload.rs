@@ -99,11 +99,7 @@ pub(crate) async fn attach(
             name,
         ))
         .await?;
-    match machine::update(fence, name, |machine| {
-        Some(machine.attached(wanted.clone()))
-    })
-    .await
-    {
+    match machine::update(fence, name, |machine| machine.attached(wanted.clone())).await {
         Ok(()) => machine::patch(fence, name, Machine::identity_keys).await,
         // A create with bad settings leaves no workload.
         Err(error) => detach(fence, name).await.and(Err(error)),
@@ -125,7 +121,7 @@ pub(crate) async fn detach(fence: &Fence<'_>, name: &str) -> Result<bool, Error>
     machine::update(fence, name, |machine| {
         let mut new = machine.carrier();
         new.config.extend(workload_keys(&machine.own));
-        Some(new)
+        new
     })
     .await?;
     let carrier = &carrier::of_live_volume(clock::unique());

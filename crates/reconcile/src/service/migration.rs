@@ -26,14 +26,17 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const PACKET_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A migration to the member to which `cluster` is connected.
-pub struct Incoming {
+pub struct IncomingMigration {
     pub arrival: Arrival,
     cluster: Cluster,
     operation: Operation,
 }
 
 /// Returns the `arrivals` that are under way. Their new member has an operation that creates the existing machine.
-pub async fn incoming(cluster: &Cluster, arrivals: &[Arrival]) -> Result<Vec<Incoming>, Error> {
+pub async fn incoming(
+    cluster: &Cluster,
+    arrivals: &[Arrival],
+) -> Result<Vec<IncomingMigration>, Error> {
     if arrivals.is_empty() {
         return Ok(Vec::new());
     }
@@ -48,7 +51,7 @@ pub async fn incoming(cluster: &Cluster, arrivals: &[Arrival]) -> Result<Vec<Inc
                 && Some(&one.location) == arrival.listen.member.as_ref()
                 && one.instances().any(|name| name == arrival.workload)
         })?;
-        Some(Incoming {
+        Some(IncomingMigration {
             arrival: arrival.clone(),
             cluster: cluster.clone(),
             operation: operation.clone(),
@@ -77,7 +80,7 @@ pub(crate) async fn migrating(
         .collect())
 }
 
-impl Incoming {
+impl IncomingMigration {
     pub fn id(&self) -> String {
         self.operation.id.clone()
     }

@@ -2,7 +2,6 @@
 
 use domain_fleet::observation::Status;
 use domain_spec::app::AppSpec;
-use domain_spec::image::Track;
 use domain_workloads::guest::{self, Expectations};
 use reconcile::app::ApplyRequest;
 use reconcile::cluster::Cluster;
@@ -10,6 +9,7 @@ use reconcile::observe::snapshot::read_basic;
 use tfplugin::{Applied, Call, Diagnostics, Value};
 
 use super::model::declared;
+use super::plan_checks::needs_check;
 use crate::diagnose;
 use crate::session::Session;
 
@@ -25,14 +25,7 @@ pub(super) fn check_plan(
     prior: &Value,
 ) -> Diagnostics {
     let before = declared(prior).spec().ok();
-    let is_changed = |spec: &&AppSpec| {
-        spec.image.track == Track::Follow
-            || before.as_ref().is_none_or(|one| !one.declares_same(spec))
-    };
-    let Some(spec) = spec
-        .filter(is_changed)
-        .filter(|_| !session.first_plan.has_ended())
-    else {
+    let Some(spec) = spec.filter(|spec| needs_check(session, spec, before.as_ref())) else {
         return Diagnostics::new();
     };
     // The agent knows no strict mode.

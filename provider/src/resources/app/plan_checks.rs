@@ -24,6 +24,17 @@ use crate::strict::{self, consent};
 /// The timeout of each plan check. A check that times out is skipped, because the apply checks the server again.
 const TIME_LIMIT: Duration = Duration::from_secs(15);
 
+/// A followed tag brings a new image without a new declaration.
+fn follows(spec: &AppSpec) -> bool {
+    spec.image.track == Track::Follow
+}
+
+/// Whether this is the first plan of a new or changed app.
+pub(super) fn needs_check(session: &Session, spec: &AppSpec, before: Option<&AppSpec>) -> bool {
+    (follows(spec) || before.is_none_or(|before| !before.declares_same(spec)))
+        && !session.first_plan.has_ended()
+}
+
 /// Rejects settings that the server doesn't support, and warns about what an OCI image expects and won't get.
 pub(super) async fn check(
     session: &Session,
@@ -32,17 +43,7 @@ pub(super) async fn check(
     prior: &Value,
 ) -> Diagnostics {
     let before = declared(prior).spec().ok();
-    // A followed tag brings a new image without a new declaration.
-    let follows = |spec: &AppSpec| spec.image.track == Track::Follow;
-    let is_changed = |spec: &&AppSpec| {
-        follows(spec)
-            || before
-                .as_ref()
-                .is_none_or(|before| !before.declares_same(spec))
-    };
-    let spec = spec
-        .filter(is_changed)
-        .filter(|_| !session.first_plan.has_ended());
+    let spec = spec.filter(|spec| needs_check(session, spec, before.as_ref()));
     let (Some(spec), Ok(cluster)) = (spec, session.cluster()) else {
         return Diagnostics::new();
     };

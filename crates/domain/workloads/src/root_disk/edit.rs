@@ -26,7 +26,7 @@ const LIVE_KEYS: [&str; 6] = [
 
 /// The state before an edit.
 #[derive(Serialize, Deserialize)]
-pub struct Previous {
+pub struct PreviousSettings {
     settings: Settings,
     pub files: Vec<SavedFile>,
 }
@@ -75,7 +75,7 @@ impl Machine {
     }
 
     /// Returns `None` if the workload has no unfinished edit.
-    pub fn previous(&self) -> Option<Previous> {
+    pub fn previous(&self) -> Option<PreviousSettings> {
         serde_json::from_str(self.own.config.get(PREVIOUS)?).ok()
     }
 
@@ -107,7 +107,8 @@ impl Machine {
         let mut settings = self.own.clone();
         settings.config.retain(|key, _| !is_of_incus(key));
         // Serialising maps with string keys can't fail.
-        let previous = serde_json::to_string(&Previous { settings, files }).unwrap_or_default();
+        let previous =
+            serde_json::to_string(&PreviousSettings { settings, files }).unwrap_or_default();
         new.config.insert(PREVIOUS.to_owned(), previous);
         new.config
             .extend(restarts.then(|| (REVERT_RESTARTS.to_owned(), "true".to_owned())));

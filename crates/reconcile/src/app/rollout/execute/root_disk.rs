@@ -107,14 +107,12 @@ pub(super) fn execute<'a>(
                     template.post(place, *generation, name, volumes, nic.as_ref(), cards);
                 let wanted = settings(post);
                 return output_of_edit(if *is_live {
-                    machine::update(fence, name, |machine| {
-                        Some(machine.edited_live(wanted.clone()))
-                    })
-                    .await
+                    machine::update(fence, name, |machine| machine.edited_live(wanted.clone()))
+                        .await
                 } else {
                     let saved = files::save(fence, name, &files).await?;
                     machine::update(fence, name, |machine| {
-                        Some(machine.edited(wanted.clone(), saved.clone()))
+                        machine.edited(wanted.clone(), saved.clone())
                     })
                     .await
                 });
@@ -132,7 +130,7 @@ pub(super) fn execute<'a>(
             DiskAction::Revert => {
                 let saved = files::saved(fence, name).await?;
                 files::restore(fence, name, &saved).await?;
-                machine::update(fence, name, |machine: &Machine| Some(machine.reverted())).await?;
+                machine::update(fence, name, Machine::reverted).await?;
                 files::discard(fence, name, &saved).await?;
             }
         }

@@ -9,9 +9,9 @@ use domain_spec::app::AppSpec;
 
 /// Each read of the fleet or of the instances updates this. So one of them must come before a list of volumes.
 #[derive(Default)]
-pub(crate) struct Sighting(AtomicBool);
+pub(crate) struct Presence(AtomicBool);
 
-impl Sighting {
+impl Presence {
     pub(crate) fn is_seen(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }

@@ -117,7 +117,10 @@ pub(crate) async fn rename(
         return Err(Error::refused(format!("volume {name} exists already")));
     }
     let mut keys = keys.clone();
-    let carrier = carrier::of_copy(name).unwrap_or_else(|| {
+    let all = list(cluster, at.pool).await?;
+    let instances = all.iter().filter_map(|one| one.config.get(INSTANCE));
+    let taken = Vec::from_iter(instances.map(String::as_str));
+    let carrier = carrier::of_renamed_copy(name, &taken).unwrap_or_else(|| {
         keys.insert(LIVE_NAME.to_owned(), name.to_owned());
         carrier::of_live_volume(clock::unique())
     });

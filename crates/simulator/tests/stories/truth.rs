@@ -47,6 +47,7 @@ pub(crate) fn store(volume: &StoredVolume) -> Option<Store> {
 fn name_root_disk(volume: &mut StoredVolume) {
     let name = match Vec::from_iter(volume.name.split('-'))[..] {
         ["db", _] | ["homelab", "disk", _] => ROOT_DISK.to_owned(),
+        ["homelab", role, id, index, _] => format!("homelab.{role}.{id}.{index}-root_disk"),
         _ => format!("{}-root_disk", volume.name.replace('-', ".")),
     };
     let instance = std::mem::replace(&mut volume.name, name);

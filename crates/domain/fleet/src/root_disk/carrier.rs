@@ -9,6 +9,7 @@
 //! | `home-root_disk`, in use | the workload, such as `home-g0` |
 //! | `home-root_disk`, not in use | `homelab-disk-<id>` |
 //! | `homelab.<role>.<id>.<n>-root_disk` | `homelab-<role>-<id>-<n>` |
+//! | The same name on a second member | `homelab-<role>-<id>-<n>-2` |
 
 use domain_spec::app::key;
 use domain_spec::stack;
@@ -62,11 +63,24 @@ pub fn of_copy(volume: &str) -> Option<String> {
     Some(format!("homelab-{}", name.replace('.', "-")))
 }
 
+/// Like [`of_copy`], but returns none of the `taken` names. Two members can have volumes of one name, but no instances.
+pub fn of_renamed_copy(volume: &str, taken: &[&str]) -> Option<String> {
+    let first = of_copy(volume)?;
+    let numbered = (2..).map(|number: usize| format!("{first}-{number}"));
+    std::iter::once(first.clone())
+        .chain(numbered)
+        .find(|name| !taken.contains(&name.as_str()))
+}
+
 fn parse_copy(instance: &str) -> Option<(Role, String)> {
     let (role, rest) = instance.strip_prefix("homelab-")?.split_once('-')?;
-    let (id, index) = rest
-        .split_once('-')
-        .filter(|(id, index)| is_number(id) && is_number(index))?;
+    let numbers = Vec::from_iter(rest.split('-'));
+    let ([id, index] | [id, index, _]) = numbers[..] else {
+        return None;
+    };
+    if !numbers.into_iter().all(is_number) {
+        return None;
+    }
     let name = format!("homelab.{role}.{id}.{index}{SUFFIX}");
     Some((ROLES.into_iter().find(|one| one.as_str() == role)?, name))
 }
@@ -139,6 +153,11 @@ mod tests {
                 "homelab-standby-17-0",
                 Some("homelab.standby.17.0-root_disk"),
             ),
+            (
+                "homelab-rescue-17-0-2",
+                Some("homelab.rescue.17.0-root_disk"),
+            ),
+            ("homelab-rescue-17-0-mine", None),
             ("my-copy", None),
             ("home-g0/snap0", None),
             ("homelab-disk-g0", None),
@@ -147,6 +166,13 @@ mod tests {
             let name = as_volume(instance, &keys_of_workload()).map(|(name, _)| name);
             assert_eq!(name.as_deref(), volume, "{instance}");
         }
+    }
+
+    #[test]
+    fn rescue_disks_of_one_name_get_different_carriers() {
+        let name = |taken| of_renamed_copy("homelab.rescue.17.0-root_disk", taken).expect("a disk");
+        assert_eq!(name(&["homelab-copy-17-0"]), "homelab-rescue-17-0");
+        assert_eq!(name(&["homelab-rescue-17-0"]), "homelab-rescue-17-0-2");
     }
 
     #[test]

@@ -75,8 +75,12 @@ impl Ledger {
         lost
     }
 
-    pub(crate) fn delete<'a>(&mut self, deleted: &Values, others: impl Iterator<Item = &'a Store>) {
-        self.owed = &self.owed - &(&self.lost(others) & deleted);
+    pub(crate) fn delete<'a>(&mut self, deleted: &Store, others: impl Iterator<Item = &'a Store>) {
+        // A restore has brought these values back, so their copy is an ordinary one again.
+        if !is_copy(deleted) {
+            self.left_in_copy = &self.left_in_copy - &deleted.values;
+        }
+        self.owed = &self.owed - &(&self.lost(others) & &deleted.values);
     }
 
     pub(crate) fn destroy(&mut self, destroyed: &[&Store], others: &[&Store]) {

@@ -109,7 +109,7 @@ impl Judge {
     /// Notes that the user asked to delete a volume or a backup. `others` are the stores that remain.
     pub fn delete_store(&mut self, deleted: &Store, others: &[Store]) {
         let others = others.iter().filter(|store| store.app == deleted.app);
-        self.ledger(&deleted.app).delete(&deleted.values, others);
+        self.ledger(&deleted.app).delete(deleted, others);
     }
 
     /// Notes that a member's disk is destroyed. `stores` are all stores just before that.

@@ -86,6 +86,17 @@ fn a_destroyed_disk_excuses_the_values_that_no_other_disk_had() {
 }
 
 #[test]
+fn a_user_can_give_up_only_those_values_of_a_last_copy_that_were_restored() {
+    let mut judge = judge();
+    judge.destroy_disk("m1", &[live(&[1, 2, 3]), copy(&[1, 2, 3])]);
+    judge.delete_store(&rescue(&[1, 2]), &[copy(&[1, 2, 3])]);
+    assert_eq!(
+        message(judge.check_stores(&[])),
+        "confirmed values are gone: 3 of db"
+    );
+}
+
+#[test]
 fn no_app_starts_empty_or_on_older_data() {
     let start = |held: Values| judge().check_data("db", &held, LATER);
     // The answer to the write of 4 was lost.

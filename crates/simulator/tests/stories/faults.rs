@@ -149,14 +149,18 @@ impl World {
             return;
         }
         tracing::info!("{member} is removed");
+        // The loss of this disk must not excuse an earlier one.
+        self.require(self.check_stores());
         let volumes = self.volumes();
-        let mut stores = self.stores(&volumes);
-        // The next rounds replace older copies, so only the newest one can save a value.
+        let (mut stores, rescued) = (self.stores(&volumes), self.rescued_copies(&volumes));
+        // The next rounds replace the standby's older copies, so these can't save a value.
         stores.retain(|store| {
             let newest = self
                 .newest_copy()
                 .and_then(|point| self.content(&point, &store.app, &volumes));
-            !matches!(store.place, Place::Copy { .. }) || newest.as_ref() == Some(&store.values)
+            !matches!(&store.place, Place::Copy { member: holder } if holder != member)
+                || rescued.contains(store)
+                || newest.as_ref() == Some(&store.values)
         });
         let lost = self
             .points()

@@ -21,6 +21,7 @@ struct Post {
     name: String,
     description: String,
     r#type: String,
+    architecture: String,
     source: Source,
     config: Config,
     devices: Devices,
@@ -120,6 +121,13 @@ fn order(state: &mut State, call: &Call, post: Post) -> Result<AcceptedCreate, A
             };
             let (original, disk) =
                 root::copy::Order::new(state, home, &post.source.source, post.source.refresh)?;
+            // Incus turns a copy to another member into a migration, which needs the architecture.
+            if call.target().is_some()
+                && original.location != location
+                && post.architecture.is_empty()
+            {
+                return Err(ApiError::new(400, "Architecture isn't supported: "));
+            }
             copy::fill(&mut instance, &original);
             profiles.get_or_insert_with(|| original.profiles.clone());
             disk.map_or(Origin::Nothing, Origin::Disk)

@@ -95,7 +95,8 @@ pub(super) async fn run(exec: Exec) -> Result<ExitCode> {
     };
     let written = [stdout_thread, stderr_thread].map(|thread| thread.join().unwrap_or(Ok(true)));
     drop(raw_mode);
-    let code = u8::try_from(code?).unwrap_or(u8::MAX);
+    let code = code.map_err(|error| replica::explain(error, &workload.name))?;
+    let code = u8::try_from(code).unwrap_or(u8::MAX);
     let mut has_printed = false;
     for result in written {
         has_printed |= match result {

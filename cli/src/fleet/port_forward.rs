@@ -128,7 +128,7 @@ impl Forwarder {
             if error.to_string().contains("connection refused") {
                 format!("nothing listens on port {port} of 127.0.0.1 in {workload}").into()
             } else {
-                error.into()
+                replica::explain(error, &workload)
             }
         })
     }

@@ -1,5 +1,6 @@
 //! Finds the workloads that a command acts on, by the name of their app.
 
+use std::error::Error;
 use std::time::{Duration, Instant};
 
 use clap::Args;
@@ -110,6 +111,18 @@ pub(super) async fn thawed(cluster: &Cluster, name: &str) -> Result<Instance> {
         }
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
+}
+
+/// Converts the error of a request that reaches into `workload`.
+pub(super) fn explain(error: incus::Error, workload: &str) -> Box<dyn Error> {
+    if !error.is_guest_silent() {
+        return error.into();
+    }
+    format!(
+        "no incus-agent answers in the virtual machine {workload}. If its image has one, wait until it has booted. \
+         Otherwise use SSH, or `incus console {workload}`"
+    )
+    .into()
 }
 
 fn no_workload(app: &str, record: &AppRecord) -> String {

@@ -173,7 +173,8 @@ impl<'a> Mounts<'a> {
         match (innermost.filter(|_| !is_running), self.workload) {
         (None, Some(workload)) => {
             let request = incus::file::sftp(&cluster.project, &workload.name);
-            let stream = cluster.client.open_stream(request).await?;
+            let stream = cluster.client.open_stream(request).await;
+            let stream = stream.map_err(|error| replica::explain(error, &workload.name))?;
             Ok((Remote::open(stream).await?, path.to_owned()))
         }
         (None, None) => Err(format!("{path} is in no volume, and the stopped app {app} has no instance. Run `homelabctl start {app}` first").into()),

@@ -27,7 +27,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "a_first_apply_that_ran_out_of_time_is_taken_up_by_the_next",
         proves: "A create that times out leaves the app tainted. The replacing apply keeps its workloads and \
-                 finishes, and a destroy deletes them.",
+                 finishes. A destroy deletes them, also after a refused apply.",
         group: "simulator",
         needs: &[],
         seconds: 60,
@@ -99,6 +99,9 @@ fn slow_start(context: &Context) -> Result<()> {
     // If a create times out, a destroy must delete the workloads that the create left behind.
     workspace.apply()?.failed()?;
     ensure!(!made()?.is_empty(), "the timed-out create left no instance");
+    // The state also keeps them if the next create is refused.
+    workspace.main(&hcl("5s").replace(VERSION_1, "missing"))?;
+    workspace.apply_fails_with("missing")?;
     workspace.destroy()?.succeeded()?;
     ensure!(made()?.is_empty(), "instances are left: {:?}", made()?);
     Ok(())

@@ -35,6 +35,7 @@ use tfplugin::{
 };
 
 use super::deposed::Deposed;
+use super::unfinished::Unfinished;
 use super::{secret_check, standby};
 use crate::resources::private_state::cluster_in_fields;
 use crate::session::{NoCluster, Session};
@@ -45,6 +46,7 @@ pub(crate) struct App {
     services: service::ServiceCheck,
     planned: planned::PlannedApps,
     deposed: Deposed,
+    unfinished: Unfinished,
     changes: takeover::Changes,
     reachability: reachability::Reachability,
 }
@@ -56,6 +58,7 @@ impl App {
             services: service::ServiceCheck::default(),
             planned: planned::PlannedApps::default(),
             deposed: Deposed::default(),
+            unfinished: Unfinished::default(),
             changes: takeover::Changes::new(session),
             reachability: reachability::Reachability::default(),
         }
@@ -190,38 +193,10 @@ impl Resource for App {
         }
     }
 
-    async fn create(&self, mut request: CreateRequest, call: &Call) -> Applied {
-        request.config = defaults::fill(&request.config, &Value::Null);
-        match self.session.cluster() {
-            Ok(cluster) => {
-                self.session.about_to_write().await;
-                let refusals = refusals::of_apply(
-                    &self.session,
-                    &request.config,
-                    &Value::Null,
-                    &Value::Unknown,
-                )
-                .await;
-                if refusals.has_errors() {
-                    return strict::refused(Value::Null, Vec::new(), refusals);
-                }
-                let mut applied = change::create(&self.changes, &cluster, request, call).await;
-                let warnings = self.reachability.check_applied(
-                    &self.session,
-                    &cluster,
-                    &Value::Null,
-                    &applied,
-                    call,
-                );
-                let warnings = warnings.await;
-                applied.diagnostics.extend(warnings);
-                guest::check_applied(&cluster, &mut applied, call).await;
-                // A refresh usually reports the certificate warnings. No refresh precedes a create, so add them here.
-                applied.diagnostics.extend(self.session.notices(&cluster));
-                applied
-            }
-            Err(none) => Applied::failed(Value::Null, none.diagnostic()),
-        }
+    async fn create(&self, request: CreateRequest, call: &Call) -> Applied {
+        let name = change::name_of(&request.planned);
+        let created = self.check_and_create(request, call).await;
+        self.unfinished.complete(&name, created)
     }
 
     async fn read(&self, request: ReadRequest, _call: &Call) -> ReadState {
@@ -277,7 +252,15 @@ impl Resource for App {
                 if refusals.has_errors() {
                     return strict::refused(request.prior, request.private, refusals);
                 }
-                change::delete(&self.changes, &self.deposed, &cluster, request, call).await
+                change::delete(
+                    &self.changes,
+                    &self.deposed,
+                    &self.unfinished,
+                    &cluster,
+                    request,
+                    call,
+                )
+                .await
             }
             Err(none) => Applied::failed(request.prior, none.diagnostic()).private(request.private),
         }
@@ -317,6 +300,40 @@ impl App {
             .extend(self.session.stacks.add_app(plan.config));
         plan.diagnostics
             .extend(self.session.networks.add_app(plan.config));
+    }
+
+    async fn check_and_create(&self, mut request: CreateRequest, call: &Call) -> Applied {
+        request.config = defaults::fill(&request.config, &Value::Null);
+        match self.session.cluster() {
+            Ok(cluster) => {
+                self.session.about_to_write().await;
+                let refusals = refusals::of_apply(
+                    &self.session,
+                    &request.config,
+                    &Value::Null,
+                    &Value::Unknown,
+                )
+                .await;
+                if refusals.has_errors() {
+                    return strict::refused(Value::Null, Vec::new(), refusals);
+                }
+                let mut applied = change::create(&self.changes, &cluster, request, call).await;
+                let warnings = self.reachability.check_applied(
+                    &self.session,
+                    &cluster,
+                    &Value::Null,
+                    &applied,
+                    call,
+                );
+                let warnings = warnings.await;
+                applied.diagnostics.extend(warnings);
+                guest::check_applied(&cluster, &mut applied, call).await;
+                // A refresh usually reports the certificate warnings. No refresh precedes a create, so add them here.
+                applied.diagnostics.extend(self.session.notices(&cluster));
+                applied
+            }
+            Err(none) => Applied::failed(Value::Null, none.diagnostic()),
+        }
     }
 
     /// Returns the state for an import ID.

@@ -20,6 +20,7 @@ mod share;
 mod stack;
 mod standby;
 mod trust;
+mod unfinished;
 
 pub(crate) use app::App;
 pub(crate) use cluster_member::{ClusterMember, MemberPlanTracker};

@@ -21,6 +21,7 @@ use tfplugin::{
 };
 
 use super::deposed::Deposed;
+use super::unfinished::Unfinished;
 use super::{lost_volumes, secret_check};
 use crate::session::{NoCluster, Session};
 use crate::{diagnose, strict};
@@ -30,6 +31,7 @@ pub(crate) use planned::PlannedStacks;
 pub(crate) struct Stack {
     session: Arc<Session>,
     deposed: Deposed,
+    unfinished: Unfinished,
 }
 
 impl Stack {
@@ -37,6 +39,7 @@ impl Stack {
         Self {
             session,
             deposed: Deposed::default(),
+            unfinished: Unfinished::default(),
         }
     }
 
@@ -156,14 +159,16 @@ impl Resource for Stack {
     }
 
     async fn create(&self, request: CreateRequest, call: &Call) -> Applied {
-        match self.cluster_to_write(&[]).await {
+        let name = name_of(&request.planned).to_owned();
+        let created = match self.cluster_to_write(&[]).await {
             Ok(cluster) => {
                 let mut applied = change::create(&cluster, request, call).await;
                 applied.diagnostics.extend(self.session.notices(&cluster));
                 applied
             }
             Err(diagnostic) => Applied::failed(Value::Null, diagnostic),
-        }
+        };
+        self.unfinished.complete(&name, created)
     }
 
     async fn read(&self, request: ReadRequest, _call: &Call) -> ReadState {
@@ -219,7 +224,9 @@ impl Resource for Stack {
 
     async fn delete(&self, request: DeleteRequest, call: &Call) -> Applied {
         match self.cluster_to_write(&request.private).await {
-            Ok(cluster) => change::delete(&self.deposed, &cluster, request, call).await,
+            Ok(cluster) => {
+                change::delete(&self.deposed, &self.unfinished, &cluster, request, call).await
+            }
             Err(diagnostic) => Applied::failed(request.prior, diagnostic).private(request.private),
         }
     }

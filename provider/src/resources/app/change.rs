@@ -21,6 +21,7 @@ use super::disk_image;
 use super::private::Private;
 use super::takeover::Changes;
 use crate::resources::deposed::Deposed;
+use crate::resources::unfinished::Unfinished;
 use crate::{diagnose, owner};
 
 /// The timeout for a create, update or destroy if `timeouts` doesn't set one.
@@ -142,6 +143,7 @@ async fn way_back(cluster: &Cluster, failed: &ApplyError) -> Option<String> {
 pub(super) async fn delete(
     changes: &Changes,
     deposed: &Deposed,
+    unfinished: &Unfinished,
     cluster: &Cluster,
     request: DeleteRequest,
     call: &Call,
@@ -180,7 +182,10 @@ pub(super) async fn delete(
             }
             warnings
         }
-        Ok(Destroyed::Kept) => Diagnostics::new(),
+        Ok(Destroyed::Kept) => {
+            unfinished.record(&name, request.prior, Private::default().write());
+            Diagnostics::new()
+        }
         Ok(Destroyed::Foreign) => foreign_not_destroyed(&name).into(),
         Ok(Destroyed::Absent) if cluster.client.is_ambiguous() => {
             let diagnostics = diagnose::app_not_found(&name).into();
@@ -233,6 +238,6 @@ fn successor_refused(name: &str) -> Diagnostic {
     )
 }
 
-fn name_of(object: &Value) -> String {
+pub(super) fn name_of(object: &Value) -> String {
     object.attr("name").as_str().unwrap_or_default().to_owned()
 }

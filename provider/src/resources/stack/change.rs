@@ -15,6 +15,7 @@ use tfplugin::{
 
 use super::model::{self, Private, name_of};
 use crate::resources::deposed::Deposed;
+use crate::resources::unfinished::Unfinished;
 use crate::{diagnose, owner};
 
 /// The timeout for a create, update or destroy if `timeouts` doesn't set one.
@@ -67,6 +68,7 @@ pub(super) async fn update(cluster: &Cluster, request: UpdateRequest, call: &Cal
 
 pub(super) async fn delete(
     deposed: &Deposed,
+    unfinished: &Unfinished,
     cluster: &Cluster,
     request: DeleteRequest,
     call: &Call,
@@ -91,7 +93,11 @@ pub(super) async fn delete(
         Ok(Destroyed::Absent) if cluster.client.is_ambiguous() => {
             diagnose::stack::not_found(name).into()
         }
-        Ok(Destroyed::Gone { .. } | Destroyed::Kept | Destroyed::Absent) => Diagnostics::new(),
+        Ok(Destroyed::Kept) => {
+            unfinished.record(name, prior.clone(), Private::default().write());
+            Diagnostics::new()
+        }
+        Ok(Destroyed::Gone { .. } | Destroyed::Absent) => Diagnostics::new(),
         Ok(Destroyed::Foreign) => diagnose::stack::foreign_not_destroyed(name).into(),
         Err(error) => diagnose::stack::error("Destroying", name, &error),
     };

@@ -14,6 +14,7 @@ pub(crate) mod stack;
 use std::error::Error as _;
 
 use domain_fleet::store::rollout_record::kill::Kill;
+use domain_protection::lost::WOULD_START_EMPTY;
 use domain_spec::app::AppSpec;
 use domain_spec::image::Protocol;
 use domain_spec::value::issue::{Issue, Step};
@@ -83,6 +84,11 @@ fn path(steps: &[Step]) -> Path {
 /// Reports a failed operation on an app. `doing` is a verb such as "Creating".
 pub(crate) fn app(doing: &str, name: &str, error: &Error) -> Diagnostic {
     let summary = match error {
+        Error::Rollout(RolloutError::RolloutFailed { failure, .. })
+            if failure.record.error.contains(WOULD_START_EMPTY) =>
+        {
+            format!("App {name} has lost its data")
+        }
         Error::Rollout(RolloutError::RolloutFailed { failure, .. }) if failure.record.is_reload => {
             format!("The reload of app {name} failed")
         }
@@ -227,7 +233,7 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
             "`homelabctl status {name}` shows what runs now. Apply again when the member can mount the share. A corrected \
              password needs a higher `secrets_wo_version`."
         ),
-        Error::Rollout(RolloutError::RolloutFailed { failure, .. }) if failure.record.error.contains(domain_protection::lost::WOULD_START_EMPTY) => format!(
+        Error::Rollout(RolloutError::RolloutFailed { failure, .. }) if failure.record.error.contains(WOULD_START_EMPTY) => format!(
             "The provider has created nothing. `homelabctl snapshots {name}` lists what you can restore. To start from the image \
              instead, apply with `-replace`."
         ),

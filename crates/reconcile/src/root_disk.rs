@@ -23,7 +23,7 @@ use crate::volume_copy::on;
 
 pub(crate) use copy::{clone, copy};
 pub(crate) use presence::Presence;
-pub(crate) use workload::{attach, claim, detach};
+pub(crate) use workload::{attach, claim, detach, finish_detaches};
 
 /// A root disk, and the instance that has it now.
 pub(crate) struct Disk {

@@ -1,12 +1,12 @@
 //! Tests changes in place on one server.
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 
 use super::machine::{Guest, Machine, ask, running};
 use crate::lab::{Lab, NETWORK, POOL, VERSION_1, VERSION_2};
 use crate::proxy::{Trap, TrapTiming};
 use crate::scenario::Context;
-use crate::scenarios::agent::site::Site;
+use crate::scenarios::agent::site::{Site, quick_agent, web};
 use crate::scenarios::provider;
 use crate::tofu::earlier;
 
@@ -51,6 +51,15 @@ pub(super) fn appliance_grows(context: &Context) -> Result<()> {
         sectors.trim() == "655360",
         "the guest sees {sectors} sectors"
     );
+    for line in ["exec box -- true", "cp box:/note note"] {
+        let Err(error) = site.ctl(line) else {
+            bail!("`{line}` works without incus-agent");
+        };
+        ensure!(
+            format!("{error:#}").contains("no incus-agent answers"),
+            "{error:#}"
+        );
+    }
     site.workspace.expect_empty_plan().map(drop)
 }
 
@@ -90,9 +99,17 @@ pub(super) fn imported_container(context: &Context) -> Result<()> {
     site.deploy(&machine.hcl().replace(VERSION_1, VERSION_2))?
         .says("the new image changes nothing")?;
     ensure!(site.observer.read_file("mine", "/added")? == "new");
+    broken.more.clear();
+    site.declare(&broken.hcl())?
+        .apply_fails_with("has its previous settings again")?;
+    ensure!(site.observer.read_file("mine", "/added")? == "new");
     machine.more.clear();
     site.deploy(&machine.hcl())?
-        .says("keeps files that it no longer declares")?;
+        .says("will delete files from the root disk")?;
+    ensure!(
+        site.observer.read_file("mine", "/added").is_err(),
+        "the undeclared file has stayed"
+    );
     site.workspace
         .destroy()?
         .succeeded()?
@@ -106,11 +123,24 @@ pub(super) fn imported_container(context: &Context) -> Result<()> {
     site.workspace
         .apply_fails_with("doesn't say whether it keeps its root disk")?;
 
+    site.deploy(&machine.hcl().replace("root_disk", "# root_disk"))?;
+    site.declare(&machine.hcl())?
+        .expect_changes()?
+        .says("has two root disks")?;
+    site.workspace.destroy()?.succeeded()?;
+
     machine.more = "on_destroy = { delete_volumes = true }".to_owned();
     site.deploy(&machine.hcl())?
         .says("has left its root disk")?;
     machine.expect_note(&site, "kept")?;
-    site.workspace.destroy_after_empty_plan()?;
+    site.deploy(&machine.hcl().replace(VERSION_1, VERSION_2))?;
+    let status = site.ctl("status box")?;
+    ensure!(!status.contains(VERSION_2), "{status}");
+    site.workspace.expect_empty_plan()?;
+    site.workspace
+        .destroy()?
+        .succeeded()?
+        .says("will erase the root disk")?;
     let left = site.observer.instances("default")?;
     ensure!(left.is_empty(), "the destroy has left {left:?}");
     Ok(())
@@ -161,5 +191,27 @@ pub(super) fn earlier_release(context: &Context) -> Result<()> {
         site.observer.pid("box-g0")? == pid,
         "the earlier release has restarted the machine"
     );
+
+    // The repair of another app shows that the earlier agent has seen the stopped machine.
+    let mut other = earlier.workspace("kept-earlier-agent")?;
+    other.inside(site.lab.first().namespace());
+    other.main(&(site.block() + &quick_agent() + &web(1, VERSION_1, "")))?;
+    other.apply()?.succeeded()?;
+    site.incus("stop --force box-g0 web-g0")?;
+    site.until("the earlier agent has repaired the other app", || {
+        Ok(site
+            .observer
+            .workloads("web")?
+            .iter()
+            .any(|one| one.is_running()))
+    })?;
+    let names = Vec::from_iter(
+        site.observer
+            .workloads("box")?
+            .into_iter()
+            .map(|one| one.name),
+    );
+    ensure!(names == ["box-g0"], "the earlier agent has left {names:?}");
+    site.incus("start box-g0")?;
     machine.expect_note(&site, "kept")
 }

@@ -186,7 +186,7 @@ pub struct ObservedVolume {
     #[serde(skip)]
     pub is_new: bool,
     /// Whether no instance uses the volume.
-    #[serde(skip)]
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub is_detached: bool,
     /// The instance whose root disk the volume is.
     #[serde(skip)]

@@ -36,7 +36,7 @@ use disks::mounts;
 pub use agent::AgentScope;
 pub use alloy::Api;
 pub use cards::{Cards, PrivateCard};
-pub use files::{File, Files, parents};
+pub use files::{File, Files, parents, undeclared_files};
 pub use root::root_disk;
 pub use shares::hooks::{ShareMount, share_hooks};
 pub use target::Target;

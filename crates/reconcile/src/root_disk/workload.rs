@@ -14,6 +14,7 @@ use crate::app::volume::Location;
 use crate::context::clock;
 use crate::context::fence::Fence;
 use crate::error::Error;
+use crate::observe;
 
 /// Makes the root disk of the workload `name` a volume of its app. The workload also gets the config `keys`.
 pub(crate) async fn claim(
@@ -130,6 +131,16 @@ pub(crate) async fn detach(fence: &Fence<'_>, name: &str) -> Result<bool, Error>
         .await?;
     finish_detach(fence, carrier).await?;
     Ok(true)
+}
+
+/// Finishes an interrupted [`detach`] of an app's disk, so that the user can delete its carrier.
+pub(crate) async fn finish_detaches(fence: &Fence<'_>, app: &str) -> Result<(), Error> {
+    let volumes = observe::volumes(fence.cluster(), app).await?;
+    let instances = volumes.into_iter().filter_map(|volume| volume.instance);
+    for name in instances.filter(|name| carrier::is_carrier(name)) {
+        finish_detach(fence, &name).await?;
+    }
+    Ok(())
 }
 
 /// Removes the keys of a workload from a carrier. An interrupted [`detach`] leaves them, with the delete protection.

@@ -71,19 +71,32 @@ impl<'a> App<'a> {
                 .copied()
                 .unwrap_or(0),
         };
+        let image = self.image();
         model::App {
             name: spec.name.clone(),
             r#type: spec.r#type.name().to_owned(),
             stack: spec.stack.clone(),
             state,
             phase: phase.as_str().to_owned(),
-            image: spec.image.reference.as_str().to_owned(),
-            image_digest: spec.image.digest.clone(),
+            image: image.to_owned(),
+            image_digest: spec
+                .image
+                .digest
+                .clone()
+                .filter(|_| image == spec.image.reference.as_str()),
             replicas: self.seen.places(spec.replicas).count(),
             healthy_replicas,
             workloads: self.seen.workloads.iter().map(workload).collect(),
             endpoints: self.endpoints(),
         }
+    }
+
+    /// A kept root disk has the image of its creation, whatever the app declares now.
+    fn image(&self) -> &str {
+        let mut workloads = self.seen.workloads.iter();
+        let kept =
+            workloads.find(|one| self.seen.kept.contains_key(&one.name) && !one.image.is_empty());
+        kept.map_or(self.spec.image.reference.as_str(), |one| &one.image)
     }
 
     /// Returns the running rollout or destroy.

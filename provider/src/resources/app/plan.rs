@@ -39,6 +39,8 @@ pub(super) fn plan(plan: &mut Plan<'_>, is_isolated: Option<bool>) {
         }
         let seen = Private::read(&plan.private);
         warn_of_losses(plan, seen.as_ref(), Change::Destroys);
+        plan.diagnostics
+            .extend(super::root_disk::deletion(plan.prior));
         return;
     }
     let spec = match declared(plan.config).spec() {

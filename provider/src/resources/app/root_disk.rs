@@ -4,7 +4,9 @@ use domain_spec::app::declared::DeclaredRootDisk;
 use domain_spec::app::root_disk::ROOT_DISK;
 use domain_spec::app::{AppSpec, AppType};
 use domain_spec::value::given::Given;
-use domain_workloads::preflight::root_disk::{check_change, undeclared_files, unused_image};
+use domain_workloads::preflight::root_disk::{
+    check_change, check_disk, undeclared_files, unused_image,
+};
 use tfplugin::{Attribute, Diagnostic, Diagnostics, Value};
 
 use super::model;
@@ -42,6 +44,7 @@ pub(super) fn declared(object: &Value) -> Given<DeclaredRootDisk> {
 /// Announces the refusals of the apply. An error would also stop `-replace` and `tofu destroy`, which are the ways out.
 pub(super) fn warnings(spec: &AppSpec, prior: &AppSpec, seen: &Private) -> Diagnostics {
     let mut issues = check_change(spec, prior, &seen.observation);
+    issues.extend(check_disk(spec, &seen.observation));
     for issue in &mut issues {
         issue
             .detail
@@ -50,6 +53,18 @@ pub(super) fn warnings(spec: &AppSpec, prior: &AppSpec, seen: &Private) -> Diagn
     issues.extend(unused_image(spec, prior));
     issues.extend(undeclared_files(spec, prior));
     diagnose::warnings(&issues)
+}
+
+/// Warns in the plan of a destroy that deletes a kept disk.
+pub(super) fn deletion(prior: &Value) -> Option<Diagnostic> {
+    let is_set = |block, flag| prior.attr(block).attr(flag).as_bool() == Some(true);
+    let app = prior.attr("name").as_str()?;
+    (is_set(ROOT_DISK, "keep") && is_set("on_destroy", "delete_volumes")).then(|| {
+        Diagnostic::warning(format!("The apply will erase the root disk of app {app}")).detail(
+            "The app is destroyed, and `on_destroy.delete_volumes` also covers its kept disk. To keep the disk, set that to \
+             `false`, and apply before you destroy the app.",
+        )
+    })
 }
 
 /// The plan of a new app has not seen the cluster, so it names both ways.

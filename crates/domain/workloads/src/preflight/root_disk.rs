@@ -76,18 +76,25 @@ pub fn unused_image(spec: &AppSpec, before: &AppSpec) -> Option<Issue> {
     })
 }
 
-/// Warns of files that leave the declaration. Each may have replaced a file that the system needs, so it stays.
+/// Warns of files that leave the declaration. The image's version of such a file doesn't come back.
 pub fn undeclared_files(spec: &AppSpec, before: &AppSpec) -> Option<Issue> {
-    let gone = before
-        .files
-        .keys()
-        .filter(|path| !spec.files.contains_key(*path));
-    let (app, paths) = (&spec.name, Vec::from_iter(gone.cloned()).join(", "));
-    (spec.keeps_root_disk() && !paths.is_empty()).then(|| Issue::new(
-attribute("files"),
-format!("App {app} keeps files that it no longer declares"),
-format!("These files stay on its root disk, with any secret in them: {paths}. Delete them with `homelabctl exec {app} -- rm PATH`."),
-))
+    let mut gone = before.files.clone();
+    gone.retain(|path, file| !file.write_once && !spec.files.contains_key(path));
+    let paths = Vec::from_iter(gone.into_keys()).join(", ");
+    (spec.keeps_root_disk() && !paths.is_empty()).then(|| {
+        Issue::new(
+            attribute("files"),
+            format!("The apply will delete files from the root disk of app {}", spec.name),
+            format!("The app no longer declares {paths}. If the image had a file at such a path, that file doesn't come back."),
+        )
+    })
+}
+
+/// Checks `spec` against the disk that exists.
+pub fn check_disk(spec: &AppSpec, seen: &Observation) -> Vec<Issue> {
+    let issues = [check_pool(spec, seen), check_only_disk(spec, seen)];
+    let issues = issues.into_iter().flatten();
+    issues.filter(|_| spec.keeps_root_disk()).collect()
 }
 
 pub(super) fn check_cluster(spec: &AppSpec, facts: &Facts, seen: &Observation) -> Vec<Issue> {
@@ -100,15 +107,11 @@ pub(super) fn check_cluster(spec: &AppSpec, facts: &Facts, seen: &Observation) -
             "Apply the new image without `root_disk` first, or keep the data in `volumes`.",
         )
     });
-    [
-        check_project(spec, facts),
-        check_pool(spec, seen),
-        check_only_disk(spec, seen),
-        of_oci,
-    ]
-    .into_iter()
-    .flatten()
-    .collect()
+    let of_project = check_project(spec, facts).into_iter();
+    of_project
+        .chain(check_disk(spec, seen))
+        .chain(of_oci)
+        .collect()
 }
 
 /// A carrier needs `raw.*` keys, and a copy needs `volatile.*` keys.

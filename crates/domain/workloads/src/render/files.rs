@@ -66,6 +66,30 @@ pub(crate) fn hidden_files<'a>(spec: &'a AppSpec, target: &Target) -> BTreeSet<&
         .collect()
 }
 
+/// Returns where the root disk stores each declared file, in their order.
+fn stored_paths(spec: &AppSpec, target: &Target) -> Vec<String> {
+    let hidden = hidden_files(spec, target);
+    let files = spec.files.iter().enumerate();
+    files
+        .map(|(index, (path, file))| {
+            let reloads = file.reload.is_some() && !target.forbids_low_level;
+            if file.write_once || reloads || hidden.contains(path.as_str()) {
+                bound_path(index)
+            } else {
+                path.clone()
+            }
+        })
+        .collect()
+}
+
+/// Returns the paths on a kept root disk that `before` has written, and `spec` doesn't.
+pub fn undeclared_files(spec: &AppSpec, before: &AppSpec, target: &Target) -> Vec<String> {
+    let declared = BTreeSet::from_iter(stored_paths(spec, target));
+    let mut paths = stored_paths(before, target);
+    paths.retain(|path| spec.keeps_root_disk() && !declared.contains(path));
+    paths
+}
+
 pub(super) fn declared(
     rendered: &mut Rendered,
     spec: &AppSpec,
@@ -78,29 +102,25 @@ pub(super) fn declared(
         let key = reload::HASHES_KEY.to_owned();
         rendered.config.insert(key, spec.file_hashes());
     }
-    let hidden = hidden_files(spec, target);
-    for (index, (path, file)) in spec.files.iter().enumerate() {
+    let files = spec.files.iter().zip(stored_paths(spec, target));
+    for (index, ((path, file), stored)) in files.enumerate() {
         // Skip a file whose secret is missing. A machine that joined after the last apply may have no secrets yet.
         let Some(content) = file.source.bytes(secrets) else {
             continue;
         };
-        let mut stored = path.clone();
         let mut mount = |source: &str, option: &str| {
             let (source, path) = (fstab_path(source), fstab_path(path));
             let entry =
                 format!("lxc.mount.entry = {source} {path} none bind,relative,{option} 0 0");
             rendered.append_raw_lxc(target, &entry);
         };
-        let reloads = file.reload.is_some() && may_reload;
-        if !file.write_once && (hidden.contains(path.as_str()) || reloads) {
-            stored = bound_path(index);
+        if !file.write_once && stored != *path {
             mount(&stored, "create=file");
         }
-        if reloads {
+        if file.reload.is_some() && may_reload {
             mount(&reload::previous_path(&stored), "optional");
         }
         if file.write_once {
-            stored = bound_path(index);
             rendered.append_raw_lxc(target, &copy_once(index, path, file.owner).to_string());
         }
         // A declared file replaces a file that the app type has rendered at the same path.

@@ -31,7 +31,7 @@ pub struct PreviousSettings {
     pub files: Vec<SavedFile>,
 }
 
-/// A file that the next start overwrites.
+/// A file that the next start overwrites or deletes.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct SavedFile {
     pub path: String,

@@ -48,6 +48,8 @@ const LONGEST_OUTPUT: usize = 2000;
 pub(crate) struct Template<'a> {
     pub(crate) fence: Fence<'a>,
     pub(crate) spec: &'a AppSpec,
+    /// The last spec whose rollout has succeeded.
+    pub(crate) last_good: Option<&'a AppSpec>,
     /// The fingerprint of the image for new workloads.
     pub(crate) fingerprint: &'a str,
     /// Maps a member to the image that replaces `fingerprint` there, because its CPU architecture differs.
@@ -175,6 +177,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
                 agent::devices::remove_before_start(fence, name).await?;
             }
             if *with_files {
+                root_disk::delete_undeclared_files(template, name).await?;
                 let (_, files) =
                     template.post(place, *generation, name, &[], None, Cards::default());
                 provision(fence, template.spec, template.render, name, &files).await?;

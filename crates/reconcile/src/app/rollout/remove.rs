@@ -25,7 +25,7 @@ use crate::error::{Error, RolloutError};
 use crate::network_lease::shutdown;
 use crate::observe::Listing;
 use crate::protection::{self, backup::leftovers};
-use crate::{image, observe, service, store};
+use crate::{image, observe, root_disk, service, store};
 
 /// The results of a removal that are reported to the user.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -100,6 +100,10 @@ impl Rollout<'_> {
             ))
         })
         .await?;
+        if self.spec.keeps_root_disk() {
+            // The member of the disk may be offline, which must not stop the destroy.
+            let _ = Box::pin(root_disk::finish_detaches(&self.fence(), &self.spec.name)).await;
+        }
         if self.spec.has_data() {
             retry_transient(|| {
                 Box::pin(protection::lifecycle::after_destroy(

@@ -9,6 +9,7 @@ use domain_protection::lost;
 use domain_spec::app::key;
 use domain_spec::app::place::Place;
 use domain_spec::app::root_disk::ROOT_DISK;
+use domain_workloads::render;
 use domain_workloads::rollout::root_disk::{DiskAction, DiskStep};
 use domain_workloads::rollout::step::{AttachedVolume, StepOutput};
 use domain_workloads::root_disk::{Machine, Settings, evacuation, marks};
@@ -110,7 +111,9 @@ pub(super) fn execute<'a>(
                     machine::update(fence, name, |machine| machine.edited_live(wanted.clone()))
                         .await
                 } else {
-                    let saved = files::save(fence, name, &files).await?;
+                    let mut paths = undeclared_files(template);
+                    paths.extend(files.0.into_iter().map(|file| file.path));
+                    let saved = files::save(fence, name, &paths).await?;
                     machine::update(fence, name, |machine| {
                         machine.edited(wanted.clone(), saved.clone())
                     })
@@ -136,6 +139,24 @@ pub(super) fn execute<'a>(
         }
         Ok(StepOutput::None)
     })
+}
+
+fn undeclared_files(template: &Template<'_>) -> Vec<String> {
+    let (spec, target) = (template.spec, &template.render.target);
+    template.last_good.map_or_else(Vec::new, |before| {
+        render::undeclared_files(spec, before, target)
+    })
+}
+
+/// Deletes the files that have left the declaration. The edit has saved them for a revert.
+pub(super) async fn delete_undeclared_files(
+    template: &Template<'_>,
+    name: &str,
+) -> Result<(), Error> {
+    for path in undeclared_files(template) {
+        Box::pin(files::delete(&template.fence, name, &path)).await?;
+    }
+    Ok(())
 }
 
 /// Tells a refusal of the settings from a fault that the next pass may not meet again.

@@ -83,6 +83,7 @@ impl Passes<'_, '_> {
         let template = &Template {
             fence: rollout.fence(),
             spec: rollout.spec,
+            last_good: rollout.found.last_good(),
             fingerprint: &create.fingerprint,
             member_fingerprints: &create.member_fingerprints,
             render: &create.render,

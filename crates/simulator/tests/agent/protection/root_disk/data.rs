@@ -146,3 +146,23 @@ async fn a_destroy_keeps_the_disk_even_without_the_delete_protection() {
         [(vec![1], "m1".to_owned())]
     );
 }
+
+#[test]
+fn a_user_can_delete_the_disk_after_a_destroy_that_was_killed_at_any_request() {
+    let story = async |at| {
+        let site = with_machine(&machine()).await;
+        let reached = at_request(&site, at, Fate::Answered);
+        let is_killed = tokio::select! {
+            () = reached.notified() => true,
+            _ = site.destroy("db") => false,
+        };
+        sleep(seconds(60)).await;
+        site.destroy("db").await.expect("the next destroy");
+        let request = format!("DELETE /1.0/instances/{}", site.root_disks()[0]);
+        site.control.ask(&request, &Value::Null).await;
+        sleep(seconds(5)).await;
+        assert_eq!(site.root_disks(), [""; 0], "request {at}");
+        is_killed
+    };
+    assert!((0..).take_while(|at| play(story(*at))).count() > 10);
+}

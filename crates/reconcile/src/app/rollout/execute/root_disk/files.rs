@@ -1,6 +1,5 @@
-//! Saves the files that a change of a kept workload overwrites, so that a revert takes them back with the settings.
+//! Saves the files that a change of a kept workload overwrites or deletes, so that a revert takes them back with the settings.
 
-use domain_workloads::render::Files;
 use domain_workloads::root_disk::SavedFile;
 use incus::file::{self, Content};
 
@@ -12,13 +11,13 @@ use crate::root_disk::machine;
 /// Only root may enter this folder, because the folder of an original may have protected it.
 const FOLDER: &str = "/.homelab-previous";
 
-/// Copies what the stopped workload has at the paths of `files`.
+/// Copies what the stopped workload has at `paths`.
 pub(super) async fn save(
     fence: &Fence<'_>,
     name: &str,
-    files: &Files,
+    paths: &[String],
 ) -> Result<Vec<SavedFile>, Error> {
-    if !files.0.is_empty() {
+    if !paths.is_empty() {
         let owner = file::Owner {
             mode: Some(0o700),
             ..file::Owner::default()
@@ -32,11 +31,11 @@ pub(super) async fn save(
             .await?;
     }
     let mut saved = Vec::new();
-    for (index, one) in files.0.iter().enumerate() {
+    for (index, path) in paths.iter().enumerate() {
         let to = format!("{FOLDER}/{index}");
-        let exists = copy(fence, name, &one.path, &to).await?;
+        let exists = copy(fence, name, path, &to).await?;
         saved.push(SavedFile {
-            path: one.path.clone(),
+            path: path.clone(),
             copy: exists.then_some(to),
         });
     }
@@ -94,7 +93,7 @@ async fn copy(fence: &Fence<'_>, name: &str, from: &str, to: &str) -> Result<boo
     Ok(true)
 }
 
-async fn delete(fence: &Fence<'_>, name: &str, path: &str) -> Result<(), Error> {
+pub(super) async fn delete(fence: &Fence<'_>, name: &str, path: &str) -> Result<(), Error> {
     ignore_not_found(
         fence
             .send(file::delete(&fence.cluster().project, name, path))

@@ -1,6 +1,8 @@
 //! Tests of moves, failovers, backups and destroys of a kept root disk.
 
 use domain_spec::app::AppSpec;
+use domain_workloads::power::Action;
+use reconcile::app::power;
 use serde_json::{Value, json};
 use simulator::server::Fate;
 use tokio::time::sleep;
@@ -86,22 +88,43 @@ async fn a_failover_keeps_the_old_disk_as_a_rescue_that_never_boots() {
     assert_eq!(start["type"], "error");
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_change_waits_for_a_copy_that_has_locked_the_machine() {
-    let (site, mut spec) = with_standby().await;
-    while site
-        .control
-        .ask("PATCH /1.0/instances/db-g0", &json!({}))
-        .await["type"]
-        != "error"
-    {
+/// Returns a site in the middle of a long copy, which has locked the machine.
+async fn with_long_copy() -> (Site, AppSpec) {
+    let (site, spec) = with_standby().await;
+    // Each snapshot adds a quarter of a second to the next copy.
+    for number in 0..200 {
+        let name = json!({ "name": format!("snap{number}") });
+        site.ask("POST /1.0/instances/db-g0/snapshots", name).await;
+    }
+    let try_lock = async || {
+        site.control
+            .ask("PATCH /1.0/instances/db-g0", &json!({}))
+            .await
+    };
+    while try_lock().await["type"] != "error" {
         sleep(seconds(1) / 10).await;
     }
-    site.control.cut_off("m2");
+    sleep(seconds(5)).await;
+    assert_eq!(try_lock().await["type"], "error");
+    (site, spec)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_change_waits_for_a_copy_that_has_locked_the_machine() {
+    let (site, mut spec) = with_long_copy().await;
     spec.workload
         .environment
         .insert("MODE".to_owned(), "1".to_owned());
     site.apply(&spec).await.expect("a change");
+    assert_eq!(site.fleet().await.app("db").work.kills, []);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stop_waits_for_a_copy_that_has_locked_the_machine() {
+    let (site, _) = with_long_copy().await;
+    Box::pin(power::run(&site.person(), "db", Action::Stop))
+        .await
+        .expect("a stop");
     assert_eq!(site.fleet().await.app("db").work.kills, []);
 }
 

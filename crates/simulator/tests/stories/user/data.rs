@@ -1,7 +1,10 @@
 //! The user's commands that move or replace data. Each tells the judge which loss it has announced.
 
 use domain_fleet::data::point::{Point, PointKind};
+use domain_fleet::moves::{MoveRecord, Phase};
+use domain_fleet::volume_copy::Role;
 use domain_protection::moves::{Request, RestoreOptions};
+use judge::Values;
 use reconcile::moves;
 use reconcile::protection::{backup, catalog, restore, restore_test};
 use reconcile::recovery::{self, Answer, FenceError};
@@ -118,7 +121,8 @@ impl User {
         if printed.contains("returns to the current data") {
             let mut checks = self.world.checks.borrow_mut();
             for volume in self.world.setup.volumes(app) {
-                let current = checks.judge.held_at(&volume, self.world.began.elapsed());
+                let seen = checks.judge.held_at(&volume, self.world.began.elapsed());
+                let current = self.switched_data(app, &volume).unwrap_or(seen);
                 checks.announce(app, &volume, current, &self.process.end);
             }
         }
@@ -128,6 +132,20 @@ impl User {
             Box::pin(restore::run(&self.context, &unit, point, &options, &|_| {})),
         )
         .await
+    }
+
+    /// Returns what a live volume gets from a committed move, which a restore finishes first. No client may have seen that.
+    fn switched_data(&self, app: App, name: &str) -> Option<Values> {
+        let MoveRecord { phase, copy, .. } = self.world.moving(app)?;
+        let index = copy.volumes.iter().position(|one| one.name == name)?;
+        let volumes = self.world.volumes();
+        let find = |name: &str| {
+            volumes
+                .iter()
+                .find(|one| one.name == name && one.member == copy.to)
+        };
+        let new = find(&copy.name(Role::Clone, index)).or(find(name))?;
+        matches!(phase, Phase::Committed | Phase::Starting).then(|| new.records.clone())
     }
 
     fn is_torn(&self, app: App, point: &Point) -> bool {

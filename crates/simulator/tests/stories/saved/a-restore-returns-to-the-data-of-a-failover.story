@@ -1,0 +1,15 @@
+# A restore begins before any client has seen the data of a failover. It fails, and returns to that data.
+{"driver":"Dir","has_auto_failover":false,"has_networks":false,"has_two_volumes":false,"is_pinned":false,"keeps_root_disk":true}
+[{"Seconds":10},"Unhold"]
+[{"Seconds":3},{"Apply":["Db","V2"]}]
+[{"Change":["previous-settings",9]},{"PowerCut":[{"Source":"Db"},3600]}]
+[{"Seconds":21},"FenceConfirm"]
+[{"Phase":["starting",0]},{"Restore":["Db","rescue"]}]
+[{"Phase":["switching",30]},{"PowerCut":[{"Source":"Db"},26]}]
+[{"Seconds":21},"FenceConfirm"]
+[{"Seconds":10},{"PowerCut":[{"Source":"Db"},35]}]
+[{"Seconds":21},"FenceConfirm"]
+[{"Phase":["starting",1]},{"Restart":"Db"}]
+[{"Change":["app.",13]},"LoseResponse"]
+[{"Seconds":60},{"Start":"Db"}]
+[{"Change":["app.",2]},{"DelayRequest":3}]

@@ -7,7 +7,7 @@ use crate::lab::{Lab, NETWORK, POOL, VERSION_1, VERSION_2};
 use crate::proxy::{Trap, TrapTiming};
 use crate::scenario::Context;
 use crate::scenarios::agent::site::{Site, quick_agent, web};
-use crate::scenarios::provider;
+use crate::scenarios::{endpoint, provider};
 use crate::tofu::earlier;
 
 fn with_note(context: &Context, lab: Lab, machine: &Machine) -> Result<Site> {
@@ -51,7 +51,11 @@ pub(super) fn appliance_grows(context: &Context) -> Result<()> {
         sectors.trim() == "655360",
         "the guest sees {sectors} sectors"
     );
-    for line in ["exec box -- true", "cp box:/note note"] {
+    let exec = format!(
+        "exec box --endpoint {} -- true",
+        endpoint(site.observer.socket())
+    );
+    for line in [&exec, "cp box:/note note"] {
         let Err(error) = site.ctl(line) else {
             bail!("`{line}` works without incus-agent");
         };

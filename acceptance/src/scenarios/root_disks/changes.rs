@@ -4,6 +4,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 
 use super::machine::{Guest, Machine, ask, running};
 use crate::lab::{Lab, NETWORK, POOL, VERSION_1, VERSION_2};
+use crate::process::kill_and_wait;
 use crate::proxy::{Trap, TrapTiming};
 use crate::scenario::Context;
 use crate::scenarios::agent::site::{Site, quick_agent, web};
@@ -196,12 +197,13 @@ pub(super) fn earlier_release(context: &Context) -> Result<()> {
         "the earlier release has restarted the machine"
     );
 
-    // The repair of another app shows that the earlier agent has seen the stopped machine.
+    // The repair of another app shows that the earlier agent has seen the crashed machine.
     let mut other = earlier.workspace("kept-earlier-agent")?;
     other.inside(site.lab.first().namespace());
     other.main(&(site.block() + &quick_agent() + &web(1, VERSION_1, "")))?;
     other.apply()?.succeeded()?;
-    site.incus("stop --force box-g0 web-g0")?;
+    kill_and_wait(&[pid])?;
+    site.incus("delete --force web-g0")?;
     site.until("the earlier agent has repaired the other app", || {
         Ok(site
             .observer

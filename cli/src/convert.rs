@@ -25,6 +25,9 @@ pub(crate) struct Convert {
     /// it, unless it is the `compose.yaml` of another folder
     #[arg(required = true, value_name = "PATH")]
     paths: Vec<PathBuf>,
+    /// Accepted for the habit of `docker compose -f`. A file needs no flag
+    #[arg(short = 'f', hide = true, action = clap::ArgAction::Count)]
+    _file: u8,
     /// Write the HCL and copies of the config files into this folder, instead of printing the HCL. In a project of
     /// `init`, a Compose project becomes one file with its name
     #[arg(long, value_name = "DIR")]

@@ -65,7 +65,7 @@ pub(crate) enum Command {
     ///
     /// Without a flag or a variable, the command takes the default remote of your Incus client, or else the Incus of this
     /// machine. It overwrites no file, and changes nothing in Incus. Other commands that you run in this folder find the
-    /// cluster in `homelab.json`; flags and variables win.
+    /// cluster in `homelab.json`; flags and variables win. In a subfolder, the Incus of this machine wins too, with a warning.
     Init(init::Init),
     /// Check for faults that would fail later (exit code 2), and print a remedy for each
     ///

@@ -1,9 +1,11 @@
 //! `homelabctl`, the operator's command line: status, logs, holds, the git sync, the tunnel, certificates and install media.
 //! Anything that a configuration declares belongs to the provider instead.
 
+mod arguments;
 mod cert;
 mod convert;
 mod fleet;
+mod help;
 mod image;
 mod new_files;
 mod output;
@@ -96,7 +98,7 @@ enum Image {
 
 fn main() -> ExitCode {
     output::detect_colors();
-    let cli = match Cli::try_parse() {
+    let cli = match arguments::parse(std::env::args_os()) {
         Ok(cli) => cli,
         Err(error) => {
             // clap also returns `--help` and `--version` as errors.
@@ -107,7 +109,9 @@ fn main() -> ExitCode {
     match run(cli.command) {
         Ok(code) => code,
         Err(error) => {
-            print_error(&*error);
+            if !is_closed_stdout(&*error) {
+                print_error(&*error);
+            }
             ExitCode::FAILURE
         }
     }
@@ -152,6 +156,13 @@ fn describe(error: &dyn Error) -> String {
         cause = error.source();
     }
     text
+}
+
+/// Whether a reader such as `head` has gone. A broken connection gives the same error, so this tries stdout once more.
+fn is_closed_stdout(error: &(dyn Error + 'static)) -> bool {
+    let is_broken = |error: &io::Error| error.kind() == io::ErrorKind::BrokenPipe;
+    error.downcast_ref().is_some_and(is_broken)
+        && writeln!(io::stdout()).is_err_and(|error| is_broken(&error))
 }
 
 fn print_error(error: &dyn Error) {
@@ -258,7 +269,7 @@ mod tests {
             ("device install pi", false),
         ] {
             let words = ["homelabctl"].into_iter().chain(line.split(' '));
-            assert_eq!(Cli::try_parse_from(words).is_ok(), is_valid, "{line}");
+            assert_eq!(arguments::parse(words).is_ok(), is_valid, "{line}");
         }
     }
 }

@@ -1,11 +1,14 @@
 //! The file in which `homelabctl init` records a project's cluster. Its fields mean the same as in the provider block.
 
+use std::fs::File;
+use std::io::{self, Read as _};
 use std::path::Path;
-use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
 
 pub(crate) const FILE: &str = "homelab.json";
+
+const MAX_BYTES: usize = 1 << 20;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -30,10 +33,27 @@ pub(crate) fn exists(folder: &Path) -> bool {
     folder.join(FILE).is_file()
 }
 
+/// Returns the nearest project that contains `folder`.
+pub(crate) fn above(folder: &Path) -> Option<&Path> {
+    folder.ancestors().skip(1).find(|parent| exists(parent))
+}
+
+/// Reads the project's file, or a certificate or key that it names.
+pub(crate) fn read_text(path: &Path) -> io::Result<String> {
+    let mut bytes = Vec::new();
+    File::open(path)?
+        .take(MAX_BYTES as u64 + 1)
+        .read_to_end(&mut bytes)?;
+    if bytes.len() > MAX_BYTES {
+        return Err(io::Error::other("it is larger than 1 MiB"));
+    }
+    String::from_utf8(bytes).map_err(|_| io::Error::other("it is not text in UTF-8"))
+}
+
 impl ClusterConfig {
     /// Reads the file of `folder`. Without one, nothing is set.
     pub(crate) fn read(folder: &Path) -> Result<Self, String> {
-        let mut config: Self = match fs::read_to_string(folder.join(FILE)) {
+        let mut config: Self = match read_text(&folder.join(FILE)) {
             Ok(text) => serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(|error| format!("{FILE} is not valid: {error}. Correct it, or delete it and run `homelabctl init`")),
             Err(error) if error.kind() == io::ErrorKind::NotFound || !exists(folder) => Ok(Self::default()),
             Err(error) => Err(format!("can't read {FILE}: {error}")),
@@ -82,6 +102,15 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_huge_file_is_refused() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let file = File::create(folder.path().join(FILE)).expect("a file");
+        file.set_len(1 << 22).expect("a sparse file");
+        let error = ClusterConfig::read(folder.path()).expect_err("a refusal");
+        assert!(error.contains("larger than 1 MiB"), "{error}");
+    }
 
     #[test]
     fn flags_and_variables_win_and_another_server_gets_no_fingerprint_of_the_file() {

@@ -12,7 +12,7 @@ const OUTPUT: &str = "
 
 Scripts should read the output of `--json`. Later releases may add fields to it, and may reword the text for people.
 
-A terminal gets colours, unless `NO_COLOR` is set or `TERM` is `dumb`. Pipes and files get none.
+A terminal gets colours, unless `NO_COLOR` is set or `TERM` is `dumb`. Pipes and files get none. If the reader of a pipe ends first, the command fails without a message.
 
 If stderr is a terminal, long commands show their progress there:
 
@@ -54,7 +54,8 @@ fn page() -> String {
     let mut page = format!(
         "<!-- Generated from the help texts by `make docs`. Change those instead. -->\n\n\
          # homelabctl\n\n{}.\n\n\
-         `homelabctl --version` prints the version, and `--help` describes any command.\n\n\
+         `homelabctl --version` prints the version, and `--help` describes any command. \
+         The options under [Connection](#connection) may also stand before the command.\n\n\
          | Command | Purpose |\n|---|---|\n",
         markdown(cli.get_about())
     );
@@ -119,6 +120,10 @@ fn section(command: &Command) -> String {
         usage.trim_start_matches("Usage: "),
         table(command, None)
     );
+    let examples = Vec::from_iter(crate::help::examples(name(command)));
+    if !examples.is_empty() {
+        text += &format!("\nFor example:\n\n```sh\n{}\n```\n", examples.join("\n"));
+    }
     for heading in headings(command) {
         let anchor = heading.to_lowercase().replace(' ', "-");
         text += &format!("\nIt takes the options under [{heading}](#{anchor}).\n");

@@ -3,6 +3,7 @@
 mod copy;
 mod first_start;
 mod guide;
+mod habits;
 mod hard_links;
 mod logs;
 mod memory;
@@ -24,6 +25,15 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 105,
         tier: Tier::Test,
         run: guide::run,
+    },
+    Scenario {
+        name: "homelabctl_accepts_the_habits_of_other_tools",
+        proves: "`exec` needs no `--`, `restart` takes two apps, a subfolder finds its project, and a closed pipe is no message.",
+        group: "chores",
+        needs: &[],
+        seconds: 20,
+        tier: Tier::Scenarios,
+        run: habits::run,
     },
     Scenario {
         name: "logs_stay_across_reads_crashes_and_upgrades",

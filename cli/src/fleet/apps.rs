@@ -18,19 +18,18 @@ pub(crate) struct Apps {
 }
 
 impl Apps {
+    pub(super) fn of_app(name: &str) -> Self {
+        Self {
+            app: Some(name.to_owned()),
+            stack: None,
+        }
+    }
+
     pub(super) fn unit(&self) -> Unit {
         self.stack.clone().map_or_else(
             || Unit::App(self.app.clone().unwrap_or_default()),
             Unit::Stack,
         )
-    }
-
-    /// Returns what the user has typed.
-    pub(super) fn argument(&self) -> String {
-        match self.unit() {
-            Unit::App(name) => name,
-            Unit::Stack(name) => format!("--stack {name}"),
-        }
     }
 
     /// Returns the apps in the order of their creation.

@@ -1,9 +1,11 @@
 //! The flags that select the cluster. Flags override the provider's `HOMELAB_…` variables, and those override the
 //! project's file. The default is the local Incus socket.
 
+mod default_server;
+
+use std::env;
 use std::io::{self, Write as _};
 use std::path::Path;
-use std::{env, fs};
 
 use clap::Args;
 use incus::{Client, ClientPaths, Endpoint, Fingerprint, Identity, Limits, Trust};
@@ -11,7 +13,8 @@ use reconcile::cluster::{Cluster, Settings};
 use reconcile::image;
 
 use super::Result;
-use crate::project::ClusterConfig;
+use crate::output::plain;
+use crate::project::{self, ClusterConfig};
 
 #[derive(Args, Clone, Default)]
 #[command(next_help_heading = "Connection")]
@@ -34,13 +37,13 @@ pub(crate) struct Connection {
 impl Connection {
     /// Builds the cluster client, without sending a request.
     pub(super) fn cluster(self) -> Result<Cluster> {
-        let config = self.config()?;
-        // This is no error, because `status --watch` waits for a socket.
-        if !config.names_server() && local_socket().is_none() {
-            writeln!(
-                io::stderr(),
-                "This machine has no Incus that you can reach. Run the command in your project's folder, or pass --remote NAME."
-            )?;
+        let mut config = self.config()?;
+        if !config.names_server() {
+            let (file, warnings) = default_server::Surroundings::read()?.choose();
+            for warning in warnings {
+                writeln!(io::stderr(), "{}", plain(&warning))?;
+            }
+            config = config.or(file);
         }
         connect(config)
     }
@@ -81,12 +84,14 @@ pub(super) fn local_socket() -> Option<Endpoint> {
 pub(super) fn credentials(config: &ClusterConfig) -> Result<[Option<String>; 2]> {
     let read = |attribute: &str, file: &Option<String>| match (variable(attribute), file) {
         (None, Some(file)) if config.endpoints.iter().any(|one| !one.starts_with("unix:")) => {
-            fs::read_to_string(file).map(Some).map_err(|error| {
-                format!(
-                    "can't read {file}: {error}. Copy it into this folder, or set HOMELAB_{}",
-                    attribute.to_uppercase()
-                )
-            })
+            project::read_text(Path::new(file))
+                .map(Some)
+                .map_err(|error| {
+                    format!(
+                        "can't read {file}: {error}. Copy it into this folder, or set HOMELAB_{}",
+                        attribute.to_uppercase()
+                    )
+                })
         }
         (given, _) => Ok(given),
     };

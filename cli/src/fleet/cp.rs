@@ -39,7 +39,7 @@ pub(crate) struct Cp {
     #[arg(long)]
     replace: bool,
     /// Don't ask for the name before --replace
-    #[arg(long, requires = "replace")]
+    #[arg(short, long, requires = "replace")]
     yes: bool,
     /// The replica, if the app has several: its number, counted from 0, or the name of its member for a per-node app
     #[arg(long, value_name = "REPLICA", conflicts_with = "replace")]

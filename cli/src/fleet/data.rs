@@ -68,7 +68,7 @@ pub(crate) struct Backup {
     #[arg(long, conflicts_with_all = ["start_again", "json"])]
     take_over: bool,
     /// Don't ask for the name before --take-over
-    #[arg(long)]
+    #[arg(short, long)]
     yes: bool,
     /// Print the new backup as a JSON object, like an entry of `snapshots --json`
     #[arg(long)]

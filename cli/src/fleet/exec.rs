@@ -26,10 +26,16 @@ pub(crate) struct Exec {
     #[command(flatten)]
     selection: Selection,
     /// Run as this numeric user instead of the app's user, such as 0 for root. GID defaults to UID
-    #[arg(long, value_name = "UID[:GID]", value_parser = parse_user)]
+    #[arg(short, long, value_name = "UID[:GID]", value_parser = parse_user)]
     user: Option<(u32, u32)>,
-    /// The program and its arguments
-    #[arg(last = true, required = true, value_name = "COMMAND")]
+    /// Accepted for the habit of `docker exec -i`. The command always gets stdin
+    #[arg(short = 'i', hide = true)]
+    _interactive: bool,
+    /// Accepted for the habit of `docker exec -t`. The command gets a terminal if you have one
+    #[arg(short = 't', hide = true)]
+    _tty: bool,
+    /// The program and its arguments. Options of homelabctl must come before it
+    #[arg(trailing_var_arg = true, required = true, value_name = "COMMAND")]
     command: Vec<String>,
     #[command(flatten)]
     connection: Connection,

@@ -33,7 +33,7 @@ pub(crate) struct FenceConfirm {
     /// The name of the member
     member: String,
     /// Don't ask for the member's name
-    #[arg(long)]
+    #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
     connection: Connection,

@@ -45,7 +45,7 @@ pub(crate) struct Move {
     #[arg(long, requires = "dry_run")]
     json: bool,
     /// Don't ask for the name
-    #[arg(long)]
+    #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
     connection: Connection,

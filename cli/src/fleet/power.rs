@@ -1,13 +1,18 @@
 //! `homelabctl stop`, `start` and `restart`.
 
+use std::collections::BTreeSet;
+
 use clap::Args;
+use domain_fleet::observation::Status;
 use domain_fleet::store::Progress;
 use domain_fleet::unit::Unit;
+use domain_spec::value::duration;
 use domain_workloads::power::Action;
+use domain_workloads::rollout::grace::grace_period;
 use reconcile::app::power::{self, first_stop};
 use reconcile::error::{Error, RolloutError};
 use reconcile::moves::TIMEOUT;
-use reconcile::observe::snapshot;
+use reconcile::observe::snapshot::{self, Snapshot};
 
 use super::connection::Connection;
 use super::steps::Steps;
@@ -17,6 +22,9 @@ use super::{Apps, Result, interruptible, text};
 pub(crate) struct Power {
     #[command(flatten)]
     apps: Apps,
+    /// Further apps, which follow one at a time. `stop` begins with the last
+    #[arg(value_name = "APP", conflicts_with = "stack")]
+    more: Vec<String>,
     #[command(flatten)]
     connection: Connection,
 }
@@ -24,7 +32,7 @@ pub(crate) struct Power {
 #[derive(Args)]
 pub(crate) struct Stop {
     /// The app or the stack doesn't exist yet. The apply creates it stopped, so that you can copy its data in first
-    #[arg(long)]
+    #[arg(long, conflicts_with = "more")]
     new: bool,
     #[command(flatten)]
     power: Power,
@@ -48,12 +56,14 @@ pub(super) async fn run(args: Power, action: Action) -> Result<String> {
     let cluster = args.connection.cluster()?;
     let look = snapshot::read_basic(&cluster).await?;
     if let (Unit::App(name), Action::Stop) = (args.apps.unit(), action)
+        && args.more.is_empty()
         && look.fleet.has_job(&name)
     {
         return super::run::stop(&cluster, &name).await;
     }
     let unit = args.apps.unit();
     if action == Action::Start
+        && args.more.is_empty()
         && unit.apps(&look.fleet).is_empty()
         && first_stop::end(&cluster, &look.fleet, &unit).await?
     {
@@ -70,6 +80,11 @@ pub(super) async fn run(args: Power, action: Action) -> Result<String> {
             .into(),
             Action::Start | Action::Restart => error,
         })?;
+    for name in &args.more {
+        if !apps.contains(name) {
+            apps.extend(Apps::of_app(name).resolve(&cluster, &look.fleet)?);
+        }
+    }
     let context = interruptible(&cluster, TIMEOUT);
     let runs = |app: &String| !look.fleet.app(app).must_stay_off();
     match action {
@@ -91,8 +106,11 @@ pub(super) async fn run(args: Power, action: Action) -> Result<String> {
         Action::Start => "Starting",
         Action::Restart => "Restarting",
     };
-    let siblings = look.fleet.unit_of(&apps[0]).apps(&look.fleet).into_iter();
-    for other in siblings.filter(|other| {
+    let siblings = BTreeSet::from_iter(
+        apps.iter()
+            .flat_map(|app| look.fleet.unit_of(app).apps(&look.fleet)),
+    );
+    for other in siblings.into_iter().filter(|other| {
         action != Action::Stop && look.fleet.app(other).stopped().is_some() && !apps.contains(other)
     }) {
         text::print([format!("App {other} of the same stack stays stopped.")])?;
@@ -120,7 +138,12 @@ pub(super) async fn run(args: Power, action: Action) -> Result<String> {
             "Its last change has failed, and is no longer tried. The next plan shows it again."
                 .to_owned()
         });
-        text::print([format!("{doing} app {app}.")].into_iter().chain(dropped))?;
+        let waits = describe_waits(&look, app, action);
+        text::print(
+            [format!("{doing} app {app}.{waits}")]
+                .into_iter()
+                .chain(dropped),
+        )?;
         let waiting = format!("Waiting until it is healthy; see `homelabctl logs {app} -f`");
         let _spinner = Steps::begin(if action == Action::Stop {
             "Waiting for its end"
@@ -137,18 +160,57 @@ pub(super) async fn run(args: Power, action: Action) -> Result<String> {
         return Err(format!("{} can't start on an evacuated member. Run `incus cluster restore MEMBER`, and then this command again", evacuated.join(", ")).into());
     }
     let is_partial = !lines.is_empty();
-    lines.push(match action {
-        Action::Stop if is_partial => format!(
-            "The {unit} is stopped on the members that answer. It stays off until you run `homelabctl start {}`.",
-            args.apps.argument()
-        ),
+    let units = if args.more.is_empty() {
+        vec![unit]
+    } else {
+        Vec::from_iter(apps.into_iter().map(Unit::App))
+    };
+    lines.extend(units.iter().map(|unit| outcome(unit, action, is_partial)));
+    Ok(text::wrap(lines))
+}
+
+/// Names the settings that decide how long the command takes. Each sentence begins with a space.
+fn describe_waits(look: &Snapshot, app: &str, action: Action) -> String {
+    let (record, seen) = (look.fleet.app(app), look.app(app));
+    let Some(spec) = record.spec() else {
+        return String::new();
+    };
+    let running = seen
+        .workloads
+        .iter()
+        .filter(|one| action != Action::Start && one.status == Status::Running);
+    let grace = running
+        .map(|one| grace_period(spec, &seen, one).period)
+        .max();
+    let stop = grace.map(|period| {
+        format!(
+            " It has up to {} to stop (`workload.stop_grace_period`).",
+            duration::format(period)
+        )
+    });
+    let health = (action != Action::Stop).then(|| {
+        let time = record.pending().unwrap_or(spec).health.min_healthy_time;
+        format!(
+            " It must stay healthy for {} (`health.min_healthy_time`).",
+            duration::format(time)
+        )
+    });
+    stop.into_iter().chain(health).collect()
+}
+
+fn outcome(unit: &Unit, action: Action, is_partial: bool) -> String {
+    let extent = if is_partial {
+        " on the members that answer"
+    } else {
+        ""
+    };
+    match action {
         Action::Stop => format!(
-            "The {unit} is stopped. It stays off until you run `homelabctl start {}`.",
-            args.apps.argument()
+            "The {unit} is stopped{extent}. It stays off until you run `homelabctl start {}`.",
+            unit.argument()
         ),
         Action::Start | Action::Restart => format!("The {unit} runs."),
-    });
-    Ok(text::wrap(lines))
+    }
 }
 
 fn reason(error: &Error) -> String {

@@ -28,7 +28,7 @@ pub(crate) struct Reboot {
     #[arg(long, requires = "dry_run")]
     json: bool,
     /// Don't ask for a confirmation
-    #[arg(long)]
+    #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
     connection: Connection,

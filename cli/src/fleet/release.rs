@@ -19,7 +19,7 @@ pub(crate) struct ReleaseLeases {
     /// The member that is still running
     member: String,
     /// Don't ask for a confirmation
-    #[arg(long)]
+    #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
     connection: Connection,

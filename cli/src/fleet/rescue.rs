@@ -20,7 +20,7 @@ pub(crate) struct DeleteRescue {
     #[arg(long)]
     force: bool,
     /// Don't ask first
-    #[arg(long)]
+    #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
     connection: Connection,

@@ -47,7 +47,7 @@ pub(crate) struct Restore {
     #[arg(long, requires = "dry_run")]
     json: bool,
     /// Don't ask for the name
-    #[arg(long)]
+    #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
     connection: Connection,

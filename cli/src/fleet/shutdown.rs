@@ -26,7 +26,7 @@ pub(crate) struct Shutdown {
     #[arg(long)]
     dry_run: bool,
     /// Don't ask for a confirmation
-    #[arg(long)]
+    #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
     connection: Connection,

@@ -10,6 +10,7 @@ pub(super) const PATH: &str = "docs/guides/ephemeral-resources.md";
 pub(super) const ORDER: &[&str] = &[
     "getting-started",
     "three-mini-pcs",
+    "concepts",
     "provider-blocks",
     "convert-compose-files",
     "convert-networks",

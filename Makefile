@@ -63,7 +63,7 @@ install: ## Install the provider, homelabctl and the modules [PLUGINS=~/.terrafo
 device: ## Build the package for a Raspberry Pi or another device into dist/ [TARGET=linux_arm64|linux_amd64]
 	@TARGET="$(TARGET)" ./packaging/device
 
-# docs/releasing.md has all steps of a release.
+# docs/contributing/releasing.md has all steps of a release.
 release: ## Build the archives and the module repositories into dist/ [TARGETS="linux_amd64 ..."] [SIGNING_KEY=ID] [PUBLISHED=URL]
 	@VERSION="$(VERSION)" TARGETS="$(TARGETS)" SIGNING_KEY="$(SIGNING_KEY)" PUBLISHED="$(PUBLISHED)" PREBUILT="$(PREBUILT)" \
 		./packaging/release

@@ -1,4 +1,4 @@
-# Builds, signs and publishes a release for each tag. docs/releasing.md says how to set it up.
+# Builds, signs and publishes a release for each tag. docs/contributing/releasing.md says how to set it up.
 #
 # Only `provider` and `modules` get a secret, one each. They compile nothing, so no build script of a dependency sees it.
 name: Release

@@ -188,13 +188,13 @@ fn files_have_a_header_and_are_short() {
     assert_none("these files lack a header or are too long:", &wrong);
 }
 
-/// Each invariant in `docs/architecture.md` must name its check: `file.rs::test_name`, `clippy.toml` or `deny.toml`.
+/// Each invariant in `docs/contributing/architecture.md` must name its check: `file.rs::test_name`, `clippy.toml` or `deny.toml`.
 #[test]
 fn every_invariant_names_a_test_that_exists() {
-    let invariants = invariants(&read("docs/architecture.md"));
+    let invariants = invariants(&read("docs/contributing/architecture.md"));
     assert!(
         !invariants.is_empty(),
-        "docs/architecture.md has no numbered list under `## Invariants`"
+        "docs/contributing/architecture.md has no numbered list under `## Invariants`"
     );
     let mut wrong = Vec::new();
     for (number, invariant) in (1..).zip(&invariants) {
@@ -209,7 +209,7 @@ fn every_invariant_names_a_test_that_exists() {
             wrong.push(format!("invariant {number}: {check} doesn't exist"));
         }
     }
-    assert_none("correct the invariants in docs/architecture.md:", &wrong);
+    assert_none("correct the invariants in docs/contributing/architecture.md:", &wrong);
 }
 
 /// Returns the numbered items of the section "Invariants", each with its continuation lines.

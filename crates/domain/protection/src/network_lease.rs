@@ -2,7 +2,7 @@
 //!
 //! The member's kernel cuts a guarded workload off when its lease ends. The member's agent, the *holder*, renews the lease
 //! with the grants of the *voters*. A failover first proves that the voters have stopped granting.
-//! `docs/decisions/failover.md` has the guarantee and the rules.
+//! `docs/contributing/decisions/failover.md` has the guarantee and the rules.
 
 pub mod fence;
 pub mod guard;

@@ -1,5 +1,5 @@
 //! A job is a container that runs to its end, or a command in a running app. It runs in an apply, on a schedule, or at a
-//! person's request. `docs/decisions/jobs.md` has the design.
+//! person's request. `docs/contributing/decisions/jobs.md` has the design.
 //!
 //! Jobs and apps share one set of names. So the instance of a run has the name and the keys of a workload, and the number of
 //! the run is its generation.

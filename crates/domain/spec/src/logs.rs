@@ -1,5 +1,5 @@
 //! Kept logs. LXC writes the console of each workload into a *segment*: a file in Incus's log folder of that instance.
-//! `docs/decisions/logs.md` has the design.
+//! `docs/contributing/decisions/logs.md` has the design.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

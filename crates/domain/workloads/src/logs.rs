@@ -1,4 +1,4 @@
-//! Kept logs: the hooks that write them, and how they are read. `docs/decisions/logs.md` has the design.
+//! Kept logs: the hooks that write them, and how they are read. `docs/contributing/decisions/logs.md` has the design.
 
 pub mod crash;
 pub(crate) mod hooks;

@@ -1,4 +1,4 @@
-//! Decides how apps reach each other on any member, and how they reach the LAN. `docs/decisions/networks.md` has the design.
+//! Decides how apps reach each other on any member, and how they reach the LAN. `docs/contributing/decisions/networks.md` has the design.
 
 pub mod addresses;
 pub mod admit;

@@ -174,7 +174,7 @@ fn reports_stale_missing_and_orphaned_pages() {
         ("docs/resources/new.md".to_owned(), String::new()),
     ]);
     let files = Files::of([
-        ("docs/architecture.md", ""),
+        ("docs/contributing/architecture.md", ""),
         ("docs/index.md", "one\n2\n"),
         ("docs/functions/gone.md", ""),
     ]);

@@ -30,7 +30,7 @@ pub use admit::{
 pub use declaration::Declaration;
 pub use resume_info::ResumeInfo;
 
-/// Returns the image digest in `published`, if `declared` names the same image; see docs/decisions/images.md.
+/// Returns the image digest in `published`, if `declared` names the same image; see docs/contributing/decisions/images.md.
 ///
 /// Returns `None` after a failed rollout of that image, because the user may have rebuilt it under the same name.
 pub fn previous_digest(

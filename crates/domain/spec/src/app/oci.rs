@@ -1,4 +1,4 @@
-//! Makes an OCI container behave as it does under Docker. `docs/decisions/processes.md` gives the reasons.
+//! Makes an OCI container behave as it does under Docker. `docs/contributing/decisions/processes.md` gives the reasons.
 
 mod container;
 pub mod exit;

@@ -1,4 +1,4 @@
-//! The NFS and SMB shares that an app mounts. `docs/decisions/shares.md` gives the reasons.
+//! The NFS and SMB shares that an app mounts. `docs/contributing/decisions/shares.md` gives the reasons.
 
 pub mod failure;
 pub mod id_map;

@@ -24,6 +24,6 @@ resource "homelab_cluster_member" "this" {
   metrics_certificate = lookup(var.metrics_certificates, each.key, null)
   os                  = try(local.os_with_syslog[each.key], var.os)
   wait                = each.value.role == "bootstrap" ? null : var.wait
-  on_destroy          = var.on_destroy
+  on_destroy          = try(coalesce(var.members[each.key].on_destroy), var.on_destroy)
   timeouts            = var.timeouts
 }

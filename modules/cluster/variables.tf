@@ -19,6 +19,7 @@ variable "members" {
     Settings of single members, by machine name. The provider doesn't change settings that you leave out.
     `server_fingerprint` is the machine's fingerprint before it joins. `state` is `online` or `evacuated`.
     `allow_lockout` lets an apply in strict mode remove a member that runs IncusOS.
+    `on_destroy` replaces the input of that name for this member.
   EOT
   type = map(object({
     server_fingerprint = optional(string)
@@ -27,6 +28,7 @@ variable "members" {
     failure_domain     = optional(string)
     state              = optional(string)
     allow_lockout      = optional(bool)
+    on_destroy         = optional(object({ evacuate = optional(bool), force = optional(bool) }))
   }))
   default  = {}
   nullable = false

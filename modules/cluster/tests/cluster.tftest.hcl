@@ -16,7 +16,7 @@ run "members_of_machines" {
   command = plan
 
   variables {
-    members    = { b = { groups = ["default", "gpu"], failure_domain = "rack-2" } }
+    members    = { b = { groups = ["default", "gpu"], failure_domain = "rack-2" }, c = { on_destroy = { force = true } } }
     on_destroy = { evacuate = true }
   }
 
@@ -27,6 +27,10 @@ run "members_of_machines" {
   assert {
     condition     = homelab_cluster_member.this["b"].failure_domain == "rack-2" && homelab_cluster_member.this["a"].failure_domain == null
     error_message = "What is declared of one member is declared of another."
+  }
+  assert {
+    condition     = [for member in homelab_cluster_member.this : member.on_destroy.force == true] == [false, false, true] && homelab_cluster_member.this["b"].on_destroy.evacuate
+    error_message = "The `on_destroy` of one member changes that of another."
   }
   assert {
     condition     = homelab_cluster_member.this["a"].os == null

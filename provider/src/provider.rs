@@ -112,10 +112,12 @@ impl Provider for Homelab {
         let variable = |name: &str| env::var_os(name);
         diagnostics.extend(Connection::read(config, &variable).check());
         diagnostics.extend(nats_block::check(config.attr("nats")));
+        diagnostics.extend(self.spelling().take_hints());
     }
 
     fn validate_resource(&self, type_name: &str, config: &Value, diagnostics: &mut Diagnostics) {
         diagnostics.extend(self.spelling().take_diagnostics(type_name, config));
+        diagnostics.extend(self.spelling().take_hints());
     }
 
     async fn configure(&self, mut config: Value, _call: &Call) -> Diagnostics {

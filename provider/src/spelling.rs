@@ -6,7 +6,7 @@ mod check;
 mod files;
 mod follow;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError, mpsc};
 use std::thread;
@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use tfplugin::{Diagnostic, Provider, Value};
 
-use check::{Typo, Typos};
+use check::{NoObject, Typo, Typos};
 
 /// The time limit of the spelling check. If the check takes longer, the plan continues without its diagnostics.
 const TIME_LIMIT: Duration = Duration::from_secs(10);
@@ -44,6 +44,7 @@ const STRICT_TYPES: [&str; 4] = [
 pub(crate) struct Spelling {
     all: Typos,
     unreported: Mutex<Typos>,
+    no_objects: Mutex<BTreeSet<NoObject>>,
 }
 
 impl Spelling {
@@ -57,9 +58,10 @@ impl Spelling {
         let check = move || send.send(check::all(&files::read(&folder), &types));
         // If the thread can't start or panics, the channel closes and there are no warnings.
         let _ = thread::Builder::new().stack_size(STACK_SIZE).spawn(check);
-        let all: Typos = receive.recv_timeout(TIME_LIMIT).unwrap_or_default();
+        let (all, no_objects): (Typos, _) = receive.recv_timeout(TIME_LIMIT).unwrap_or_default();
         Self {
             unreported: Mutex::new(all.clone()),
+            no_objects: Mutex::new(no_objects),
             all,
         }
     }
@@ -87,6 +89,32 @@ impl Spelling {
         };
         let used = typos.extract_if(.., |typo| !config.attr(&typo.attribute).is_null());
         used.map(|typo| diagnostic(type_name, typo)).collect()
+    }
+
+    /// Explains OpenTofu's "object required", each place once. OpenTofu doesn't pass such a resource to the provider, so the
+    /// provider block or another resource must carry the warning.
+    pub(crate) fn take_hints(&self) -> Vec<Diagnostic> {
+        let mut all = self
+            .no_objects
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let hint = |NoObject {
+                        file,
+                        line,
+                        path,
+                        settings,
+                    }| {
+            let advice = match &settings[..] {
+                [] => "It has no settings, so write `{}`.".to_owned(),
+                names => format!(
+                    "Write `{{ NAME = … }}`. Its settings are: {}.",
+                    names.join(", ")
+                ),
+            };
+            Diagnostic::warning(format!("`{path}` in {file} line {line} must be an object"))
+                .detail(advice)
+        };
+        std::mem::take(&mut *all).into_iter().map(hint).collect()
     }
 
     /// OpenTofu doesn't say which block it is validating. The block is therefore found by its `name` attribute, which

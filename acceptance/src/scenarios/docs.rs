@@ -1,6 +1,8 @@
 //! Checks with OpenTofu that the examples and guides are valid, and that the reference pages match the provider's
 //! schema.
 
+mod mistakes;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -24,7 +26,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "every_guide_is_valid",
-        proves: "The code blocks of each guide, concatenated, pass `tofu validate`.",
+        proves: "The code blocks of each guide and reference page, concatenated, pass `tofu validate`.",
         group: "docs",
         needs: &[],
         seconds: 2,
@@ -50,6 +52,15 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 1,
         tier: Tier::Test,
         run: warnings,
+    },
+    Scenario {
+        name: "validate_explains_common_mistakes",
+        proves: "Each mistake gets its cure. What an earlier release has applied gets only a warning, and no message repeats a password.",
+        group: "docs",
+        needs: &[],
+        seconds: 8,
+        tier: Tier::Test,
+        run: mistakes::run,
     },
 ];
 
@@ -84,7 +95,8 @@ fn examples(context: &Context) -> Result<()> {
 }
 
 fn guides(context: &Context) -> Result<()> {
-    let guides = fs::read_dir(repository().join("docs/guides"))?;
+    let list = |folder| fs::read_dir(repository().join(folder));
+    let guides = list("docs/guides")?.chain(list("docs/reference")?);
     let mut shown = 0;
     for (number, guide) in guides.enumerate() {
         let guide = guide?.path();
@@ -177,7 +189,7 @@ fn warnings(context: &Context) -> Result<()> {
     workspace.validate()?.failed()?.says("create")?;
 
     // Test only the guide's first HCL block, which OpenTofu must refuse. Another scenario validates the working block.
-    let guide = fs::read_to_string(repository().join("docs/guides/provider-blocks.md"))?;
+    let guide = fs::read_to_string(repository().join("docs/reference/connections.md"))?;
     let refused = guide
         .split("```hcl\n")
         .nth(1)

@@ -74,7 +74,11 @@ impl Resource for App {
     fn validate(&self, config: &Value, diagnostics: &mut Diagnostics) {
         let config = &defaults::fill(config, &Value::Null);
         diagnostics.extend(defaults::check(config));
-        diagnostics.extend(diagnose::issues(&model::declared(config).check()));
+        let declared = model::declared(config);
+        let mut issues = declared.check();
+        issues.extend(domain_protection::admit::check_declared(&declared));
+        diagnostics.extend(diagnose::issues(&issues));
+        diagnostics.extend(diagnose::warnings(&declared.unsplit_commands()));
     }
 
     fn plan(&self, plan: &mut Plan<'_>) {

@@ -97,8 +97,11 @@ impl Resource for Job {
         if let Err(SpecError::Refused(issues)) = model::declared(config).spec() {
             diagnostics.extend(diagnose::issues(&issues));
         }
-        let ambiguous = config.attr("schedule").as_str().and_then(Schedule::warning);
-        diagnostics.extend(diagnose::warnings(ambiguous.as_slice()));
+        let cron = config.attr("schedule").as_str();
+        let checks = [Schedule::warning, Schedule::every_minute_warning];
+        let doubts = Vec::from_iter(checks.iter().filter_map(|check| check(cron?)));
+        diagnostics.extend(diagnose::warnings(&doubts));
+        diagnostics.extend(plan::short_timeouts(config));
     }
 
     fn plan(&self, plan: &mut Plan<'_>) {

@@ -1,9 +1,10 @@
 //! Compares the keys of object literals with the schema of the attributes that they are assigned to.
 
-use std::cell::OnceCell;
+use std::cell::{OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 
 use hcl_edit::Span as _;
+use hcl_edit::expr::Expression;
 use tfplugin::Type;
 
 use super::closest;
@@ -26,12 +27,22 @@ pub(super) struct Typo {
 /// The typos of every resource block, by its type and its literal `name`.
 pub(super) type Typos = BTreeMap<(String, Option<String>), BTreeSet<Typo>>;
 
+/// A plain value in the place of an object. OpenTofu refuses it, but doesn't say what the object needs.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct NoObject {
+    pub(super) file: String,
+    pub(super) line: usize,
+    pub(super) path: String,
+    pub(super) settings: Vec<String>,
+}
+
 /// Checks all resources whose type is in `types`.
-pub(super) fn all(files: &[File], types: &BTreeMap<&str, Type>) -> Typos {
+pub(super) fn all(files: &[File], types: &BTreeMap<&str, Type>) -> (Typos, BTreeSet<NoObject>) {
     let check = Check {
         files,
         references: References::of(files),
         read_names: OnceCell::new(),
+        no_objects: RefCell::default(),
     };
     let mut typos = Typos::new();
     for file in files {
@@ -55,19 +66,34 @@ pub(super) fn all(files: &[File], types: &BTreeMap<&str, Type>) -> Typos {
             }
         }
     }
-    typos
+    (typos, check.no_objects.into_inner())
 }
 
 struct Check<'a> {
     files: &'a [File],
     references: References<'a>,
     read_names: OnceCell<BTreeSet<&'a str>>,
+    no_objects: RefCell<BTreeSet<NoObject>>,
 }
 
 impl<'a> Check<'a> {
     fn value(&self, written: LocatedExpr<'a>, of: &Type, path: &str, found: &mut BTreeSet<Typo>) {
         let literals = || self.references.literals(written).into_iter();
+        let is_plain = matches!(
+            written.expression,
+            Expression::Bool(_) | Expression::Number(_) | Expression::String(_)
+        );
         match of {
+            Type::Object(known) if is_plain && !written.is_shared => {
+                self.no_objects.borrow_mut().insert(NoObject {
+                    file: written.file.name.clone(),
+                    line: written
+                        .file
+                        .line(written.expression.span().map_or(0, |span| span.start)),
+                    path: path.to_owned(),
+                    settings: known.keys().cloned().collect(),
+                });
+            }
             Type::Object(known) => {
                 literals().for_each(|object| self.object(object, known, path, found))
             }

@@ -19,6 +19,8 @@ use domain_spec::stack::StackSpec;
 use domain_spec::value::issue::{Issue, attribute};
 use domain_workloads::unpack::declared_root_pool;
 
+pub use lease::check_declared;
+
 /// A majority must remain when one member fails.
 const MIN_MEMBERS: usize = 3;
 

@@ -1,8 +1,11 @@
 //! Plans a `homelab_job` as a pure function of configuration, prior state and private state.
 
+use core::time::Duration;
+
 use domain_spec::app::declared::SpecError;
 use domain_spec::job::{Action, JobSpec};
-use tfplugin::{Plan, Value};
+use domain_spec::value::duration;
+use tfplugin::{Diagnostic, Plan, Timeouts, Value};
 
 use super::model::{Private, STORED, declared, with_defaults};
 use crate::diagnose;
@@ -49,6 +52,30 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
     }
     let runs = private.succeeded != Some(spec.hash());
     plan.set("steps", steps(&spec, runs));
+}
+
+/// Warns if the apply would stop waiting before the job's own `timeout`. No apply runs a job with a schedule.
+pub(super) fn short_timeouts(config: &Value) -> Vec<Diagnostic> {
+    let written = config.attr("timeout").as_str();
+    let Some(timeout) = written.and_then(|text| duration::parse(text).ok()) else {
+        return Vec::new();
+    };
+    let limits = Timeouts::from(config.attr("timeouts"));
+    let warn = |(name, limit): (&str, Option<Duration>)| {
+        let limit = limit.filter(|limit| *limit < timeout && config.attr("schedule").is_null())?;
+        let detail = format!(
+            "A run may take {}, but the apply fails after {}, while the run goes on. Remove `timeouts.{name}`, so that the apply \
+             waits as long as the job may run.",
+            duration::format(timeout),
+            duration::format(limit)
+        );
+        let summary = format!("`timeouts.{name}` is shorter than the job's `timeout`");
+        Some(Diagnostic::warning(summary).detail(detail).at("timeouts"))
+    };
+    [("create", limits.create), ("update", limits.update)]
+        .into_iter()
+        .filter_map(warn)
+        .collect()
 }
 
 fn steps(spec: &JobSpec, runs: bool) -> Value {

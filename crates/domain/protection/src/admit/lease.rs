@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use domain_fleet::facts::Facts;
 use domain_fleet::unit::Unit;
+use domain_spec::app::declared::Declared;
 use domain_spec::app::device::{device_path, devices_of_profiles, is_true};
 use domain_spec::app::{AppSpec, Kind, VolumeClass};
 use domain_spec::protection::declared::at;
@@ -41,11 +42,7 @@ pub(super) fn check_app(spec: &AppSpec, facts: &Facts) -> Vec<Issue> {
         ));
     }
     if spec.service.is_some() && spec.address().is_none() {
-        let help = "Its clients would keep using the address of the failed member. Set `service.address` to a free address of your LAN.";
-        found.push((
-            at("service", "address"),
-            ("has a service without an address".to_owned(), help),
-        ));
+        found.push(service_without_address());
     }
     for (name, _) in spec.mounts.iter().filter(|(_, mount)| !mount.read_only) {
         let help = "The old workload could still write to that folder. Set `read_only = true`, or keep the data in `volumes`.";
@@ -80,11 +77,34 @@ pub(super) fn check_app(spec: &AppSpec, facts: &Facts) -> Vec<Issue> {
         let help = "Another member may not have it. Remove it, set `same_everywhere = true` on a folder that all members share, or list the device in `workload.devices_everywhere`.";
         found.push((Vec::new(), (format!("uses {tie}"), help)));
     }
-    let issue = |(path, (what, help)): (Vec<Step>, Obstacle)| {
-        let summary = format!("App {} can't fail over automatically: it {what}", spec.name);
-        Issue::new(path, summary, help)
-    };
-    found.into_iter().map(issue).collect()
+    found
+        .into_iter()
+        .map(|one| issue(&spec.name, one))
+        .collect()
+}
+
+/// Finds the obstacle that needs no cluster, and so can fail `tofu validate`.
+pub fn check_declared(app: &Declared) -> Option<Issue> {
+    let is_automatic = app.protection.standby.known()?.failover.known()? == "auto";
+    let name = app.name.known()?;
+    (is_automatic && !app.service.known()?.address.is_set())
+        .then(|| issue(name, service_without_address()))
+}
+
+fn service_without_address() -> (Vec<Step>, Obstacle) {
+    let help = "Its clients would keep using the address of the failed member. Set `service.address` to a free address of your LAN.";
+    (
+        at("service", "address"),
+        ("has a service without an address".to_owned(), help),
+    )
+}
+
+fn issue(app: &str, (path, (what, help)): (Vec<Step>, Obstacle)) -> Issue {
+    Issue::new(
+        path,
+        format!("App {app} can't fail over automatically: it {what}"),
+        help,
+    )
 }
 
 fn check_device(name: &str, device: &BTreeMap<String, String>, facts: &Facts) -> Option<Obstacle> {

@@ -90,20 +90,23 @@ pub fn check_secrets(spec: &AppSpec, secrets: &Secrets) -> Vec<Issue> {
             .map(|named| Some(file.source.bytes(named)?.len()));
         match sizes.collect::<Option<Vec<usize>>>() {
             Some(sizes) => total += sizes.into_iter().max().unwrap_or(0),
-            None => issues.extend(file.source.secret().map(|name| missing_secret(path, name))),
+            None => issues.extend(file.source.secret().map(|_| missing_secret(path))),
         }
     }
     issues.extend(check_size(total));
     issues
 }
 
-pub(crate) fn missing_secret(path: &str, name: &str) -> Issue {
+/// Leaves the name out, because a user may have typed the content there.
+pub(crate) fn missing_secret(path: &str) -> Issue {
     let mut at = element("files", path);
     at.push(Step::Attribute("secret"));
     Issue::new(
         at,
         "The secret of a file is missing",
-        format!("`secrets_wo` has no secret {name:?}. Add it, and change `secrets_wo_version`."),
+        format!(
+            "`secret` of the file {path:?} names no secret of `secrets_wo`. Write the name of a secret there, and not its value. After you add a secret, change `secrets_wo_version`."
+        ),
     )
 }
 

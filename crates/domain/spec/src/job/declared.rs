@@ -207,6 +207,6 @@ impl DeclaredJob {
 }
 
 /// Whether `word` can name a program, and is no whole command line.
-fn is_program(word: &str) -> bool {
+pub(crate) fn is_program(word: &str) -> bool {
     !word.is_empty() && !word.contains(if word.starts_with('/') { " -" } else { " " })
 }

@@ -76,6 +76,28 @@ impl Schedule {
         })
     }
 
+    /// Warns about a star for the minutes beside chosen hours, which usually was meant as once in each of those hours.
+    pub fn every_minute_warning(cron: &str) -> Option<Issue> {
+        let ["*", hour, day, month, weekday] = Vec::from_iter(cron.split_whitespace())[..] else {
+            return None;
+        };
+        let digits = hour.split(|letter: char| !letter.is_ascii_digit()).next();
+        let first = digits
+            .and_then(|digits| digits.parse::<u8>().ok())
+            .unwrap_or(0);
+        (hour != "*" && parse(cron).is_ok()).then(|| {
+            let rest = format!("{hour} {day} {month} {weekday}");
+            Issue::new(
+                attribute("schedule"),
+                format!("The schedule {cron:?} runs 60 times in each of its hours"),
+                format!(
+                    "The job runs at {first:02}:00, {first:02}:01, {first:02}:02 and so on, until {first:02}:59.\n\nTo run it once, \
+                     write \"0 {rest}\". To keep the times and end this warning, write \"0-59 {rest}\"."
+                ),
+            )
+        })
+    }
+
     /// Returns the first time of the schedule after `at`.
     pub fn next_after(&self, at: Moment, in_zone: InZone) -> Option<Moment> {
         let start = LocalTime {

@@ -154,7 +154,7 @@ fn read_source(
             ))
         }
         FileSource::Secret(name) if lacks_secret(declared, name) => {
-            issues.push(missing_secret(path, name))
+            issues.push(missing_secret(path))
         }
         _ => {}
     }

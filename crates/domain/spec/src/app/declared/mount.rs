@@ -55,6 +55,35 @@ pub fn read(declared: &Declared, issues: &mut Vec<Issue>) -> Option<BTreeMap<Str
     })
 }
 
+/// Returns the setting for a source in the notation of `mount`, of Windows or of a URL. Leaves out a login.
+fn as_share(source: &str) -> Option<String> {
+    let source = match source.strip_prefix("\\\\") {
+        Some(rest) => format!("//{}", rest.replace('\\', "/")),
+        None => source.to_owned(),
+    };
+    let without_login = |server: &str| server.rsplit('@').next().unwrap_or_default().to_owned();
+    let smb = ["//", "smb://", "cifs://"]
+        .iter()
+        .find_map(|start| source.strip_prefix(start));
+    if let Some(rest) = smb {
+        let (server, share) = rest.split_once('/')?;
+        return Some(format!(
+            "smb = {{ server = {:?}, share = {share:?} }}",
+            without_login(server)
+        ));
+    }
+    let (server, export) = match source.strip_prefix("nfs://") {
+        Some(rest) => rest.split_once('/')?,
+        None => source
+            .split_once(":/")
+            .filter(|(server, _)| server.len() > 1 && !server.contains('/'))?,
+    };
+    Some(format!(
+        "nfs = {{ server = {:?}, export = \"/{export}\" }}",
+        without_login(server)
+    ))
+}
+
 fn read_source(
     declared: &Declared,
     name: &str,
@@ -63,8 +92,19 @@ fn read_source(
 ) -> Option<MountSource> {
     let mut sources = Vec::new();
     if let Some(text) = mount.source.known() {
-        let folder = match text.as_str() {
-            "/" => Some(text.clone()),
+        let folder = match (text.as_str(), as_share(text)) {
+            ("/", _) => Some(text.clone()),
+            (_, Some(share)) => {
+                let detail = format!(
+                    "`source` is a folder of the member. For a NAS, write `{share}` instead."
+                );
+                issues.push(Issue::new(
+                    at("mounts", name, "source"),
+                    "The source of a mount names a NAS",
+                    detail,
+                ));
+                None
+            }
             _ => absolute_path(text, at("mounts", name, "source"), issues),
         };
         sources.push(folder.map(MountSource::Folder));

@@ -5,6 +5,7 @@ use super::{Declared, DeclaredFile};
 use crate::app::process::Signal;
 use crate::app::reload::Reload;
 use crate::image::Image;
+use crate::job::declared::is_program;
 use crate::value::given::Given;
 use crate::value::issue::Issue;
 
@@ -12,6 +13,25 @@ use crate::value::issue::Issue;
 pub struct DeclaredReload {
     pub signal: Given<String>,
     pub command: Given<Vec<Given<String>>>,
+}
+
+impl Declared {
+    /// Reports each reload command that is a whole command line in one string. An app with one works until its first reload.
+    pub fn unsplit_commands(&self) -> Vec<Issue> {
+        let files = self.files.known().into_iter().flatten();
+        let unsplit = files.filter_map(|(path, file)| {
+            let program = file.known()?.reload.known()?.command.known()?.first()?.known()?;
+            (!program.is_empty() && !is_program(program)).then(|| {
+                Issue::new(
+                    at("files", path, "reload"),
+                    format!("The reload command of {path} is no program"),
+                    "Its first string has spaces, and no shell splits it. So the reload will fail. Write each word as its own \
+                     string, such as [\"nginx\", \"-s\", \"reload\"].",
+                )
+            })
+        });
+        unsplit.collect()
+    }
 }
 
 pub(super) fn read(

@@ -102,7 +102,7 @@ impl Reader<'_> {
     fn secret(&mut self, name: &str) -> Option<String> {
         let mut multiline = self.declared.multiline_secrets.iter();
         let issue = if file::lacks_secret(self.declared, name) {
-            password::missing(self.name, name)
+            password::missing(self.name)
         } else if multiline.any(|(_, secret)| secret == name) {
             password::unusable(self.name, name, password::LINE_BREAK)
         } else {

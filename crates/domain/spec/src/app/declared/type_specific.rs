@@ -182,9 +182,7 @@ fn read_destination(
     if let (Given::Known(secret), Given::Known(names)) = (&one.password_secret, &declared.secrets)
         && !names.contains(secret)
     {
-        let detail = format!(
-            "`password_secret` is {secret:?}, but `secrets_wo` has no such secret. Add the secret, or correct the name."
-        );
+        let detail = "`password_secret` names no secret of `secrets_wo`. Write the name of a secret there, and not the password.".to_owned();
         refuse(
             Some("password_secret"),
             "A password is not among the secrets",

@@ -16,7 +16,7 @@ pub fn check(spec: &AppSpec, secrets: &Secrets) -> Vec<Issue> {
             values.push(shared);
         }
         values.into_iter().find_map(|value| match value {
-            None => Some(missing(mount, name)),
+            None => Some(missing(mount)),
             Some(value) => fault(value.expose()).map(|fault| unusable(mount, name, fault)),
         })
     };
@@ -54,11 +54,14 @@ pub fn option_value(password: &Secret) -> String {
     }
 }
 
-pub(crate) fn missing(mount: &str, name: &str) -> Issue {
+/// Leaves the name out, because a user may have typed the password there.
+pub(crate) fn missing(mount: &str) -> Issue {
     Issue::new(
         path(mount),
         "The password of a share is missing",
-        format!("`secrets_wo` has no secret {name:?}. Add it, and change `secrets_wo_version`."),
+        format!(
+            "`password_secret` of the mount {mount:?} names no secret of `secrets_wo`. Write the name of a secret there, and not the password. After you add a secret, change `secrets_wo_version`."
+        ),
     )
 }
 

@@ -53,7 +53,7 @@ fn check_names(outer: &DeclaredProtection, backup: &DeclaredBackup, issues: &mut
     issues.extend(
         of_share
             .filter(|name| !names.contains(name))
-            .map(|name| unusable(name, MISSING)),
+            .map(|_| missing_share_password()),
     );
 }
 
@@ -84,14 +84,21 @@ pub fn missing_password() -> Issue {
 /// Checks that `secrets` has the password of the share, and that `mount` can pass it on.
 pub fn check_share_password(backup: &Backup, secrets: &SecretMap) -> Option<Issue> {
     let name = backup.share()?.password_secret()?;
-    let fault = secrets
-        .get(name)
-        .map_or(Some(MISSING), |value| password::fault(value.expose()))?;
-    Some(unusable(name, fault))
+    match secrets.get(name) {
+        Some(value) => Some(unusable(name, password::fault(value.expose())?)),
+        None => Some(missing_share_password()),
+    }
 }
 
-const MISSING: &str =
-    "is missing. Add it to `backup.secrets_wo`, and change `backup.secrets_wo_version`";
+/// Leaves the name out, because a user may have typed the password there.
+fn missing_share_password() -> Issue {
+    Issue::new(
+        at("backup", "smb"),
+        "The password of a share is missing",
+        "`password_secret` names no secret of `backup.secrets_wo`. Write the name of a secret there, and not the password. \
+         After you add a secret, change `backup.secrets_wo_version`.",
+    )
+}
 
 fn unusable(name: &str, fault: &str) -> Issue {
     Issue::new(

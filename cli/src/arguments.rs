@@ -7,7 +7,7 @@ use clap::{Command, FromArgMatches as _};
 use crate::{Cli, help};
 
 /// Each of these takes one value.
-const CONNECTION: [&str; 4] = ["--remote", "--endpoint", "--project", "--fleet-project"];
+pub(crate) const CONNECTION: [&str; 4] = ["--remote", "--endpoint", "--project", "--fleet-project"];
 
 /// `words` begins with the name of the program.
 pub(crate) fn parse(
@@ -62,6 +62,8 @@ mod tests {
             "restart db web",
             "move db m2 -y",
             "convert -f compose.yaml -f more.yaml",
+            "convert -f=compose.yaml -fmore.yaml",
+            "convert - --json",
             "--remote home status",
             "--project=apps --remote home agent deploy",
         ] {
@@ -71,7 +73,7 @@ mod tests {
             "--remote",
             "--remote home",
             "restart db --stack feeds",
-            "stop --new db web",
+            "restart",
         ] {
             assert!(parse_line(line).is_err(), "{line}");
         }

@@ -1,13 +1,14 @@
 //! `homelabctl convert`: chooses the converter, writes its files, and prints its report.
 
 mod destination;
+mod json;
 mod report;
 mod save;
 mod summary;
 
 use std::error::Error;
 use std::io::{self, Write as _};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 
@@ -22,12 +23,15 @@ use crate::secret::Import;
 #[derive(Args)]
 pub(crate) struct Convert {
     /// Compose files, folders of Compose projects, or the folder of a fleet repository. A file overrides the one before
-    /// it, unless it is the `compose.yaml` of another folder
-    #[arg(required = true, value_name = "PATH")]
+    /// it, unless it is the `compose.yaml` of another folder. `-` reads a file of the working folder from stdin
+    #[arg(required_unless_present = "files", value_name = "PATH")]
     paths: Vec<PathBuf>,
-    /// Accepted for the habit of `docker compose -f`. A file needs no flag
-    #[arg(short = 'f', hide = true, action = clap::ArgAction::Count)]
-    _file: u8,
+    /// Accepted for the habit of `docker compose -f`. These files come before the other paths
+    #[arg(short = 'f', hide = true)]
+    files: Vec<PathBuf>,
+    /// Print one JSON object with the HCL in `files` and the full report in `report`
+    #[arg(long, conflicts_with = "details")]
+    json: bool,
     /// Write the HCL and copies of the config files into this folder, instead of printing the HCL. In a project of
     /// `init`, a Compose project becomes one file with its name
     #[arg(long, value_name = "DIR")]
@@ -70,15 +74,15 @@ pub(crate) struct Convert {
 type Outcome = Result<ExitCode, Box<dyn Error>>;
 
 pub(crate) fn run(arguments: Convert) -> Outcome {
-    let out = arguments.out.as_deref();
-    match compose::discover(&arguments.paths, arguments.name.is_some()) {
-        Err(errors) => refuse(&errors),
+    let paths = [&arguments.files[..], &arguments.paths].concat();
+    match compose::discover(&paths, arguments.name.is_some()) {
+        Err(errors) => refuse(&errors, &arguments),
         Ok(Input::Fleet(folder)) if arguments.has_compose_options() => Err(format!(
             "{} has no Compose file. A fleet repository takes no other option than --out.",
             folder.display()
         )
         .into()),
-        Ok(Input::Fleet(folder)) => finish_one(fleet::convert(&folder), out, None),
+        Ok(Input::Fleet(folder)) => finish_one(fleet::convert(&folder), &arguments, None),
         Ok(Input::Project(file, overrides)) => {
             let (options, import) = arguments.options()?;
             let options = Options {
@@ -87,7 +91,7 @@ pub(crate) fn run(arguments: Convert) -> Outcome {
                 ..options
             };
             let options = arguments.with_destination(options, compose::convert)?;
-            finish_one(compose::convert(&options), out, import)
+            finish_one(compose::convert(&options), &arguments, import)
         }
         Ok(Input::Projects(found)) => {
             let (options, import) = arguments.options()?;
@@ -96,7 +100,7 @@ pub(crate) fn run(arguments: Convert) -> Outcome {
             })?;
             match compose::convert_all(found, &options) {
                 Ok(batch) => finish_all(batch, &arguments, import),
-                Err(errors) => refuse(&errors),
+                Err(errors) => refuse(&errors, &arguments),
             }
         }
     }
@@ -116,6 +120,19 @@ impl Convert {
             || self.proxy
             || !self.env_files.is_empty()
             || names.iter().any(|names| !names.is_empty())
+    }
+
+    /// Returns the JSON, or else the HCL unless that goes into a folder.
+    fn stdout<'a>(
+        &self,
+        conversion: &Conversion,
+        reports: impl IntoIterator<Item = &'a Report>,
+    ) -> Result<String, Box<dyn Error>> {
+        if self.json {
+            return json::format(&conversion.files, reports);
+        }
+        let printed = conversion.files.iter().filter(|_| self.out.is_none());
+        Ok(Vec::from_iter(printed.map(|file| file.text.as_str())).join("\n"))
     }
 
     /// In a project of `init`, converts once to learn the images, and adds what the cluster and the registries say.
@@ -179,7 +196,10 @@ fn absolute_folder(text: &str) -> Result<String, &'static str> {
     }
 }
 
-fn refuse(errors: &Report) -> Outcome {
+fn refuse(errors: &Report, arguments: &Convert) -> Outcome {
+    if arguments.json {
+        io::stdout().write_all(json::format(&[], [errors])?.as_bytes())?;
+    }
     let errors = report::format(errors, &Palette::stderr());
     writeln!(io::stderr(), "{errors}Nothing was converted.")?;
     Ok(ExitCode::FAILURE)
@@ -187,18 +207,19 @@ fn refuse(errors: &Report) -> Outcome {
 
 fn finish_one(
     result: Result<Conversion, Report>,
-    out: Option<&Path>,
+    arguments: &Convert,
     import: Option<Import>,
 ) -> Outcome {
     let conversion = match result {
         Ok(conversion) => conversion,
-        Err(errors) => return refuse(&errors),
+        Err(errors) => return refuse(&errors, arguments),
     };
+    let stdout = arguments.stdout(&conversion, [&conversion.report])?;
     let mut text = report::format(&conversion.report, &Palette::stderr());
-    match out {
-        Some(folder) => text += &save::save(conversion, folder, import, None)?,
-        None => print(&conversion)?,
+    if let Some(folder) = &arguments.out {
+        text += &save::save(conversion, folder, import, None)?;
     }
+    io::stdout().write_all(stdout.as_bytes())?;
     io::stderr().write_all(text.as_bytes())?;
     Ok(ExitCode::SUCCESS)
 }
@@ -215,6 +236,8 @@ fn finish_all(batch: Batch, arguments: &Convert, import: Option<Import>) -> Outc
         summary::counts(&batch)
     );
     let has_errors = batch.projects.iter().any(|(_, report)| report.has_errors());
+    let reports = batch.projects.iter().map(|(_, report)| report);
+    let stdout = arguments.stdout(&batch.conversion, reports.chain([&batch.conversion.report]))?;
     match &arguments.out {
         Some(folder) if !batch.conversion.files.is_empty() => {
             let (path, full) = (
@@ -230,21 +253,16 @@ fn finish_all(batch: Batch, arguments: &Convert, import: Option<Import>) -> Outc
             )?;
         }
         _ => {
-            print(&batch.conversion)?;
             if !arguments.details && !batch.projects.is_empty() {
                 text += "Add `--details` for the full report.\n";
             }
         }
     }
+    io::stdout().write_all(stdout.as_bytes())?;
     io::stderr().write_all(text.as_bytes())?;
     Ok(if has_errors {
         ExitCode::FAILURE
     } else {
         ExitCode::SUCCESS
     })
-}
-
-fn print(conversion: &Conversion) -> io::Result<()> {
-    let texts = Vec::from_iter(conversion.files.iter().map(|file| file.text.as_str()));
-    io::stdout().write_all(texts.join("\n").as_bytes())
 }

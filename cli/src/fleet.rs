@@ -14,6 +14,7 @@ mod history;
 mod init;
 mod logs;
 mod moves;
+mod names;
 #[cfg(target_os = "linux")]
 mod nats_server;
 mod notify;
@@ -45,7 +46,6 @@ use clap::{Args, Subcommand};
 use domain_fleet::store::hold::Hold;
 use domain_fleet::store::{Fleet, Progress};
 use domain_spec::value::duration;
-use domain_workloads::power::Action;
 use reconcile::agent;
 use reconcile::cluster::Cluster;
 use reconcile::context::Context;
@@ -56,6 +56,7 @@ use reconcile::store::{self, hold};
 use apps::Apps;
 use connection::Connection;
 pub(crate) use connection::cluster_of;
+pub(crate) use names::Names;
 
 type Result<T, E = Box<dyn Error>> = std::result::Result<T, E>;
 
@@ -64,13 +65,13 @@ pub(crate) enum Command {
     /// Write a project into this folder: the provider block, the agent, the encryption of the state and modules
     ///
     /// Without a flag or a variable, the command takes the default remote of your Incus client, or else the Incus of this
-    /// machine. It overwrites no file, and changes nothing in Incus. Other commands that you run in this folder find the
+    /// machine. Without --upgrade it replaces no file, and it changes nothing in Incus. Other commands that you run in this folder find the
     /// cluster in `homelab.json`; flags and variables win. In a subfolder, the Incus of this machine wins too, with a warning.
     Init(init::Init),
     /// Check for faults that would fail later (exit code 2), and print a remedy for each
     ///
     /// The command checks versions, pools and their space, bridges, the firewall, clocks, certificates, backups and the
-    /// recovery keys of IncusOS. It changes nothing.
+    /// recovery keys of IncusOS. Without --try it changes nothing.
     Doctor(doctor::Doctor),
     /// Show whether all apps run as declared (exit code 0), or list the problems (exit code 2)
     ///
@@ -91,7 +92,7 @@ pub(crate) enum Command {
     ///
     /// Each replica of a stateless app gets a new instance, which takes over when it is healthy. The replicas of an exclusive
     /// app stop and start, one at a time.
-    Restart(power::Power),
+    Restart(power::Restart),
     /// Stop an app or a stack, and keep it off through applies, reboots and failovers
     ///
     /// Its data stays, and its copies and backups go on. With the name of a job, the command ends its current run.
@@ -263,9 +264,9 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
                 None => end_hold(&connection.cluster()?, target.app.as_deref()).await?,
             },
             Command::Ps(args) => Box::pin(ps::run(args)).await?,
-            Command::Restart(args) => Box::pin(power::run(args, Action::Restart)).await?,
+            Command::Restart(args) => Box::pin(power::restart(args)).await?,
             Command::Stop(args) => Box::pin(power::stop(args)).await?,
-            Command::Start(args) => Box::pin(power::run(args, Action::Start)).await?,
+            Command::Start(args) => Box::pin(power::start(args)).await?,
             Command::Cp(args) => Box::pin(cp::run(args)).await?,
             Command::PortForward(args) => return Box::pin(port_forward::run(args)).await,
             Command::Init(args) => Box::pin(init::run(args)).await?,

@@ -34,14 +34,22 @@ const GROUPS: [(&str, &str); 7] = [
 const EXAMPLES: &[&str] = &[
     "init --remote home",
     "init --module nats",
+    "init --upgrade",
     "convert ../feeds/compose.yaml --out .",
     "convert ~/compose --out . --skip watchtower",
+    "secret generate db_password",
+    "secret list",
+    "doctor",
+    "doctor --try",
+    "completion bash",
     "status",
     "status db --watch",
+    "ps --stack feeds",
+    "history db",
     "logs web -f",
     "logs --stack feeds",
     "restart web",
-    "restart db web",
+    "restart db web --no-wait",
     "stop --stack feeds",
     "start --stack feeds",
     "exec db sh",
@@ -57,9 +65,23 @@ const EXAMPLES: &[&str] = &[
     "backup db",
     "restore db --test",
     "restore --all",
+    "files db",
+    "delete-rescue homelab.rescue.1798452396873.0",
+    "allow-image db",
     "what-if m2",
     "fence-confirm m2",
     "reboot --all --dry-run",
+    "release-leases m1",
+    "shutdown",
+    "cert new --name home --output keys",
+    "image write --seed m1.tar --base IncusOS.img.gz --output m1.img",
+    "recovery-keys",
+    "tunnel laptop.conf",
+    #[cfg(target_os = "linux")]
+    "device status",
+    "agent deploy",
+    "notify-test",
+    "uninstall --dry-run",
     "sync https://example.org/infra.git --branch main",
 ];
 
@@ -119,6 +141,13 @@ mod tests {
         for one in Cli::command().get_subcommands() {
             let row = format!("\n  {} ", one.get_name());
             assert_eq!(help.matches(&row).count(), 1, "{row}");
+        }
+    }
+
+    #[test]
+    fn each_command_has_an_example() {
+        for one in Cli::command().get_subcommands() {
+            assert!(examples(one.get_name()).next().is_some(), "{one}");
         }
     }
 

@@ -3,6 +3,7 @@
 
 mod arguments;
 mod cert;
+mod completion;
 mod convert;
 mod fleet;
 mod help;
@@ -22,7 +23,7 @@ use std::error::Error;
 use std::io::{self, Write};
 use std::process::ExitCode;
 
-use clap::{CommandFactory, Parser, Subcommand};
+use clap::{Parser, Subcommand};
 use clap_complete::Shell;
 use domain_spec::value::url::redact_logins;
 
@@ -74,7 +75,7 @@ enum Command {
     /// Create install media for machines
     #[command(subcommand)]
     Image(Image),
-    /// Print the script that completes commands and options in your shell
+    /// Print the script that completes commands, options and the names of apps in your shell
     ///
     /// For bash, add `source <(homelabctl completion bash)` to `~/.bashrc`. For zsh, add the same line with `zsh` to
     /// `~/.zshrc`, after `compinit`. For fish, add `homelabctl completion fish | source` to `config.fish`.
@@ -97,6 +98,7 @@ enum Image {
 }
 
 fn main() -> ExitCode {
+    completion::answer();
     output::detect_colors();
     let cli = match arguments::parse(std::env::args_os()) {
         Ok(cli) => cli,
@@ -123,19 +125,12 @@ fn run(command: Command) -> Result<ExitCode, Box<dyn Error>> {
         Command::Convert(arguments) => return convert::run(arguments),
         Command::Tunnel(arguments) => return tunnel::run(&arguments),
         Command::Secret(command) => secret::run(command)?,
-        Command::Completion { shell } => completion(shell)?,
+        Command::Completion { shell } => completion::script(shell)?,
         Command::Cert(Cert::New(new)) => cert::new(&new)?,
         Command::Image(Image::Write(write)) => image::write(&write)?,
     };
     writeln!(io::stdout(), "{report}")?;
     Ok(ExitCode::SUCCESS)
-}
-
-fn completion(shell: Shell) -> Result<String, Box<dyn Error>> {
-    // clap_complete panics if a write fails, so it doesn't get stdout.
-    let mut script = Vec::new();
-    clap_complete::generate(shell, &mut Cli::command(), "homelabctl", &mut script);
-    Ok(String::from_utf8(script)?)
 }
 
 /// Prints a message of clap, which may quote a misplaced URL with its password.
@@ -174,22 +169,13 @@ fn print_error(error: &dyn Error) {
 
 #[cfg(test)]
 mod tests {
+    use clap::CommandFactory as _;
+
     use super::*;
 
     #[test]
     fn the_clap_definition_is_valid() {
         Cli::command().debug_assert();
-    }
-
-    #[test]
-    fn each_shell_completes_commands_and_options() {
-        for shell in <Shell as clap::ValueEnum>::value_variants() {
-            let script = completion(*shell).expect("a script");
-            assert!(
-                script.contains("fence-confirm") && script.contains("fleet-project"),
-                "{shell}"
-            );
-        }
     }
 
     #[test]
@@ -250,6 +236,9 @@ mod tests {
             ("tunnel me.conf --base-port 20000 --listen ::1", true),
             ("tunnel me.conf --base-port 70000", false),
             ("tunnel --key-file k", false),
+            ("doctor --try --image mirror.lan/busybox -y --json", true),
+            ("doctor --image busybox", false),
+            ("doctor --try --clean-up", false),
             ("completion zsh", true),
             ("completion dos", false),
             ("hold web --for 2h --reason backup", true),

@@ -209,7 +209,7 @@ fn rekey(folder: &Path) -> Result<String> {
     )?
     .rekey(new)?;
     Ok(format!(
-        "{FILE} has the new passphrase. An encrypted state needs it too, as the guide \"Keep the state safe\" shows.\n\
+        "{FILE} has the new passphrase. An encrypted state needs it too, as \"Change the key\" in the reference page \"State\" shows.\n\
          The old one still opens the earlier commits. If someone else knows it, also change each secret."
     ))
 }

@@ -28,12 +28,21 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "homelabctl_accepts_the_habits_of_other_tools",
-        proves: "`exec` needs no `--`, `restart` takes two apps, a subfolder finds its project, and a closed pipe is no message.",
+        proves: "`exec` needs no `--`, `restart` takes two apps, a subfolder finds its project, a closed pipe is no message, bash completes an app, and the agent takes a restart with `--no-wait`.",
         group: "chores",
         needs: &[],
-        seconds: 20,
+        seconds: 60,
         tier: Tier::Scenarios,
         run: habits::run,
+    },
+    Scenario {
+        name: "convert_reads_stdin_and_prints_json",
+        proves: "`-f` and `-` give the same HCL as a path. `--json` has that HCL, or the errors with their lines.",
+        group: "chores",
+        needs: &[],
+        seconds: 1,
+        tier: Tier::Test,
+        run: habits::convert,
     },
     Scenario {
         name: "logs_stay_across_reads_crashes_and_upgrades",

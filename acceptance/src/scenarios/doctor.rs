@@ -1,5 +1,7 @@
 //! Tests `homelabctl doctor` and `homelabctl recovery-keys`: first on a healthy server, and then with each fault.
 
+mod self_test;
+
 use std::fs;
 
 use anyhow::{Result, ensure};
@@ -12,16 +14,54 @@ use crate::pair::ClientCertificate;
 use crate::process::{run, tool};
 use crate::scenario::{Context, Need, Scenario, Tier};
 
-pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
-    name: "doctor_finds_each_fault_and_none_on_a_healthy_server",
-    proves: "`doctor` asks for the recovery keys until they are saved. It then finds a full pool, a firewall, a wrong \
+pub(super) const SCENARIOS: &[Scenario] = &[
+    Scenario {
+        name: "doctor_finds_each_fault_and_none_on_a_healthy_server",
+        proves: "`doctor` asks for the recovery keys until they are saved. It then finds a full pool, a firewall, a wrong \
                  clock, an expired certificate, data without a backup and a missing bridge. It sends only reads.",
-    group: "doctor",
-    needs: &[Need::Incus7],
-    seconds: 30,
-    tier: Tier::Test,
-    run: faults,
-}];
+        group: "doctor",
+        needs: &[Need::Incus7],
+        seconds: 30,
+        tier: Tier::Test,
+        run: faults,
+    },
+    Scenario {
+        name: "doctor_tries_three_members_beside_the_apps_of_a_user",
+        proves: "All checks of `doctor --try` pass on three members like IncusOS. It asks first, and leaves Incus as it was, with the user's app, images and forwards.",
+        group: "doctor",
+        needs: &[Need::Images],
+        seconds: 200,
+        tier: Tier::Scenarios,
+        run: self_test::beside_apps,
+    },
+    Scenario {
+        name: "doctor_tries_each_kind_of_server_and_lists_what_it_could_not_try",
+        proves: "`doctor --try` passes on one Incus 7.0, and on three with btrfs. On Incus 6.0 it creates nothing. It names a missing image, and refuses an offline member and a project of the user.",
+        group: "doctor",
+        needs: &[Need::Images],
+        seconds: 200,
+        tier: Tier::Scenarios,
+        run: self_test::kinds,
+    },
+    Scenario {
+        name: "doctor_names_a_missing_nft_a_blocked_tunnel_and_a_full_pool",
+        proves: "`doctor --try` names each of these causes with its member, goes on with the other members, and cleans up.",
+        group: "doctor",
+        needs: &[Need::Images],
+        seconds: 400,
+        tier: Tier::Scenarios,
+        run: self_test::causes,
+    },
+    Scenario {
+        name: "doctor_cleans_up_after_ctrl_c_and_after_a_kill",
+        proves: "Ctrl-C leaves nothing. After a kill in several checks, `doctor` reports the rest, and `--clean-up` removes it.",
+        group: "doctor",
+        needs: &[Need::Images],
+        seconds: 450,
+        tier: Tier::Scenarios,
+        run: self_test::interruptions,
+    },
+];
 
 const FIREWALL: &str = "add table ip other; add chain ip other forward { type filter hook forward priority 0; policy drop; }";
 

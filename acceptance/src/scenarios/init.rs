@@ -11,7 +11,7 @@ use crate::scenario::{Context, Scenario, Tier};
 pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
     name: "init_overwrites_nothing_and_other_commands_find_its_cluster",
     proves: "A refused `init` writes nothing. It keeps the files and the plain state of a folder, and pins the server. \
-                 Flags and variables win over its file.",
+                 The provider block reads its file, and flags and variables win over it. `--upgrade` keeps the old module.",
     group: "init",
     needs: &[],
     seconds: 10,
@@ -66,10 +66,26 @@ fn run(context: &Context) -> Result<()> {
         [".gitignore", "modules/proxy/main.tf", "agent.tf"].map(read) == ["mine", "mine", ""],
         "init has changed a file"
     );
-    ensure!(
-        read("providers.tf").contains(&lab.observer().server_info("certificate_fingerprint")?),
-        "the server is not pinned"
-    );
+    workspace
+        .shell("$CTL init --upgrade; grep -x mine modules/proxy.old/main.tf; test -f modules/proxy/dns.tf")?
+        .succeeded()?
+        .says_all(&["Upgraded modules/proxy", "modules/nats is up to date"])?;
+
+    // One edit of homelab.json changes the connection of both programs.
+    let fingerprint = lab.observer().server_info("certificate_fingerprint")?;
+    let pinned = read("homelab.json");
+    ensure!(pinned.contains(&fingerprint), "the server is not pinned");
+    workspace.write("cluster.tf", "data \"homelab_cluster\" \"this\" {}\n")?;
+    workspace.shell("tofu plan")?.succeeded()?;
+    let other = "ab".repeat(32);
+    workspace.write("homelab.json", &pinned.replace(&fingerprint, &other))?;
+    for command in ["tofu plan", "$CTL status"] {
+        workspace
+            .shell(command)?
+            .failed()?
+            .says(&fingerprint[..12])?;
+    }
+    workspace.write("homelab.json", &pinned)?;
 
     for (command, printed) in [
         ("$CTL status", "\"a${b}\" has no apps"),

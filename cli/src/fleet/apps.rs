@@ -18,31 +18,24 @@ pub(crate) struct Apps {
 }
 
 impl Apps {
-    pub(super) fn of_app(name: &str) -> Self {
-        Self {
-            app: Some(name.to_owned()),
-            stack: None,
-        }
-    }
-
     pub(super) fn unit(&self) -> Unit {
         self.stack.clone().map_or_else(
             || Unit::App(self.app.clone().unwrap_or_default()),
             Unit::Stack,
         )
     }
+}
 
-    /// Returns the apps in the order of their creation.
-    pub(super) fn resolve(&self, cluster: &Cluster, fleet: &Fleet) -> Result<Vec<String>> {
-        let (unit, apps) = (self.unit(), self.unit().apps(fleet));
-        match &unit {
-            Unit::App(name) => check_known(cluster, fleet, Some(name))?,
-            Unit::Stack(name) => drop(stack::apps_of(fleet, name)?),
-        }
-        if apps.is_empty() {
-            Err(format!("{unit} has no apps").into())
-        } else {
-            Ok(apps)
-        }
+/// Returns the apps of a unit in the order of their creation.
+pub(super) fn resolve(cluster: &Cluster, fleet: &Fleet, unit: &Unit) -> Result<Vec<String>> {
+    match unit {
+        Unit::App(name) => check_known(cluster, fleet, Some(name))?,
+        Unit::Stack(name) => drop(stack::apps_of(fleet, name)?),
+    }
+    let apps = unit.apps(fleet);
+    if apps.is_empty() {
+        Err(format!("{unit} has no apps").into())
+    } else {
+        Ok(apps)
     }
 }

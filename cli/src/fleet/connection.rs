@@ -37,15 +37,20 @@ pub(crate) struct Connection {
 impl Connection {
     /// Builds the cluster client, without sending a request.
     pub(super) fn cluster(self) -> Result<Cluster> {
-        let mut config = self.config()?;
-        if !config.names_server() {
-            let (file, warnings) = default_server::Surroundings::read()?.choose();
-            for warning in warnings {
-                writeln!(io::stderr(), "{}", plain(&warning))?;
-            }
-            config = config.or(file);
+        let (cluster, warnings) = self.cluster_with_warnings()?;
+        for warning in warnings {
+            writeln!(io::stderr(), "{}", plain(&warning))?;
         }
-        connect(config)
+        Ok(cluster)
+    }
+
+    pub(super) fn cluster_with_warnings(self) -> Result<(Cluster, Vec<String>)> {
+        let config = self.config()?;
+        if config.names_server() {
+            return Ok((connect(config)?, Vec::new()));
+        }
+        let (file, warnings) = default_server::Surroundings::read()?.choose();
+        Ok((connect(config.or(file))?, warnings))
     }
 
     /// Merges the flags, the variables and the project's file.

@@ -1,11 +1,14 @@
 //! `homelabctl doctor`: prints the faults that would fail later, each with its remedy.
 
+mod self_test;
+
 use std::io::{self, Write as _};
 use std::process::{ExitCode, Stdio};
 use std::time::Duration;
 
 use clap::Args;
-use domain_fleet::report::Finding;
+use domain_automation::self_test::specs::DEFAULT_IMAGE;
+use domain_fleet::report::{Finding, Report};
 use reconcile::context::clock;
 use serde_json::{Value, json};
 use tokio::process::Command;
@@ -18,7 +21,20 @@ use crate::output::{self, Palette};
 
 #[derive(Args)]
 pub(crate) struct Doctor {
-    /// Print a JSON object with the lists `problems` and `notes`
+    /// Instead, run throw-away apps on each member, and try hooks, logs, exit codes, a volume, a service, isolation, a private
+    /// network, a copy and a move. The command asks first, and removes all that it has created
+    #[arg(long = "try")]
+    tries: bool,
+    /// The OCI image of those apps. It needs `sh`, `httpd` and `wget` of BusyBox
+    #[arg(long, requires = "tries", value_name = "REFERENCE", default_value = DEFAULT_IMAGE)]
+    image: String,
+    /// Don't ask before --try
+    #[arg(short, long, requires = "tries")]
+    yes: bool,
+    /// Only remove what a killed --try has left
+    #[arg(long, conflicts_with_all = ["tries", "json"])]
+    clean_up: bool,
+    /// Print a JSON object with the lists `problems` and `notes`. With --try, it also has `members`
     #[arg(long)]
     json: bool,
     #[command(flatten)]
@@ -26,26 +42,57 @@ pub(crate) struct Doctor {
 }
 
 pub(super) async fn run(args: Doctor) -> Result<ExitCode> {
-    let report =
-        reconcile::doctor::report(&args.connection.cluster()?, tofu_version().await).await?;
-    let text = if args.json {
-        let list = |findings: &[Finding]| {
-            Vec::from_iter(findings.iter().map(
-                |one| json!({ "summary": one.summary, "reason": one.reason, "help": one.help }),
-            ))
+    let cluster = args.connection.cluster()?;
+    if args.clean_up {
+        Box::pin(self_test::clean_up(&cluster)).await?;
+        writeln!(
+            io::stdout(),
+            "Nothing of `homelabctl doctor --try` is left."
+        )?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    if args.tries {
+        let options = self_test::Options {
+            image: args.image,
+            has_yes: args.yes,
+            json: args.json,
         };
-        output::json(&json!({ "problems": list(&report.problems), "notes": list(&report.notes) }))?
+        return Box::pin(self_test::run(&cluster, options)).await;
+    }
+    let report = reconcile::doctor::report(&cluster, tofu_version().await).await?;
+    if args.json {
+        print_json(&report, json!({}))
     } else {
-        let count = match report.problems.len() {
-            0 => "no problem".to_owned(),
-            1 => "1 problem".to_owned(),
-            count => format!("{count} problems"),
-        };
-        let summary = format!(
-            "Checked versions, pools, networks, clocks, certificates and backups: {count}."
-        );
-        format::text(&report, &summary, clock::now(), &Palette::stdout())
+        print_text(
+            &report,
+            "Checked versions, pools, networks, clocks, certificates and backups",
+        )
+    }
+}
+
+/// Prints `object` with the findings.
+fn print_json(report: &Report, mut object: Value) -> Result<ExitCode> {
+    let describe =
+        |one: &Finding| json!({ "summary": one.summary, "reason": one.reason, "help": one.help });
+    object["problems"] = report.problems.iter().map(describe).collect();
+    object["notes"] = report.notes.iter().map(describe).collect();
+    print(report, &output::json(&object)?)
+}
+
+/// `done` begins the summary.
+fn print_text(report: &Report, done: &str) -> Result<ExitCode> {
+    let summary = match report.problems.len() {
+        0 => format!("{done}: no problem."),
+        1 => format!("{done}: 1 problem."),
+        count => format!("{done}: {count} problems."),
     };
+    print(
+        report,
+        &format::text(report, &summary, clock::now(), &Palette::stdout()),
+    )
+}
+
+fn print(report: &Report, text: &str) -> Result<ExitCode> {
     writeln!(io::stdout(), "{text}")?;
     Ok(if report.problems.is_empty() {
         ExitCode::SUCCESS

@@ -3,6 +3,7 @@
 mod discover;
 mod modules;
 mod scaffold;
+mod upgrade;
 
 use std::collections::BTreeSet;
 use std::env;
@@ -26,17 +27,23 @@ pub(crate) struct Init {
     /// Only copy this module to modules/NAME; repeatable
     #[arg(long = "module", value_name = "NAME", conflicts_with_all = ["new_cluster", "Connection"])]
     modules: Vec<Module>,
+    /// Replace the project's modules, or those of --module, with the ones of this release. Each old folder stays as modules/NAME.old
+    #[arg(long, conflicts_with_all = ["new_cluster", "Connection"])]
+    upgrade: bool,
     #[command(flatten)]
     connection: Connection,
 }
 
 pub(super) async fn run(args: Init) -> Result<String> {
+    if args.upgrade {
+        return upgrade::run(Path::new(""), &args.modules);
+    }
     let (mut scaffold, mut modules) = (Scaffold::default(), BTreeSet::from_iter(args.modules));
     let mut advice = Vec::new();
     if modules.is_empty() {
         if project::exists(Path::new(".")) {
             return Ok(format!(
-                "Nothing was written, because this folder has a project. To use another cluster, edit {} and the provider block. --module adds a module.",
+                "Nothing was written, because this folder has a project. To use another cluster, edit {}. --module adds a module, and --upgrade renews the modules.",
                 project::FILE
             ));
         }
@@ -64,7 +71,7 @@ pub(super) async fn run(args: Init) -> Result<String> {
             if args.new_cluster {
                 "Next, describe the machines, as the guide \"Three mini PCs\" shows."
             } else {
-                "Next, run `homelabctl doctor`, `tofu init` and `tofu apply`."
+                "Next, run `homelabctl doctor`, `homelabctl doctor --try`, `tofu init` and `tofu apply`."
             }
             .to_owned(),
         );

@@ -101,7 +101,7 @@ async fn print(logs: Logs) -> Result<ExitCode> {
     {
         return print_job(&logs, &cluster, &name).await;
     }
-    let apps = logs.apps.resolve(&cluster, &look.fleet)?;
+    let apps = super::apps::resolve(&cluster, &look.fleet, &logs.apps.unit())?;
     let selections = Vec::from_iter(apps.iter().map(|app| Selection {
         app: app.clone(),
         replica: logs.replica.clone(),

@@ -4,27 +4,29 @@ use std::collections::BTreeSet;
 
 use clap::Args;
 use domain_fleet::observation::Status;
-use domain_fleet::store::Progress;
+use domain_fleet::store::{Fleet, Progress};
 use domain_fleet::unit::Unit;
 use domain_spec::value::duration;
 use domain_workloads::power::Action;
 use domain_workloads::rollout::grace::grace_period;
 use reconcile::app::power::{self, first_stop};
-use reconcile::error::{Error, RolloutError};
+use reconcile::cluster::Cluster;
+use reconcile::error::Error;
 use reconcile::moves::TIMEOUT;
 use reconcile::observe::snapshot::{self, Snapshot};
 
 use super::connection::Connection;
 use super::steps::Steps;
-use super::{Apps, Result, interruptible, text};
+use super::{Result, apps, interruptible, text};
 
 #[derive(Args)]
 pub(crate) struct Power {
-    #[command(flatten)]
-    apps: Apps,
-    /// Further apps, which follow one at a time. `stop` begins with the last
-    #[arg(value_name = "APP", conflicts_with = "stack")]
-    more: Vec<String>,
+    /// The names of the apps, which follow one at a time. `stop` begins with the last
+    #[arg(value_name = "APP", required_unless_present = "stack")]
+    apps: Vec<String>,
+    /// All apps of this stack
+    #[arg(long, value_name = "NAME", conflicts_with = "apps")]
+    stack: Option<String>,
     #[command(flatten)]
     connection: Connection,
 }
@@ -32,47 +34,64 @@ pub(crate) struct Power {
 #[derive(Args)]
 pub(crate) struct Stop {
     /// The app or the stack doesn't exist yet. The apply creates it stopped, so that you can copy its data in first
-    #[arg(long, conflicts_with = "more")]
+    #[arg(long)]
     new: bool,
     #[command(flatten)]
     power: Power,
 }
 
-pub(super) async fn stop(Stop { new, power }: Stop) -> Result<String> {
-    if !new {
-        return run(power, Action::Stop).await;
-    }
-    let unit = power.apps.unit();
-    first_stop::set(&power.connection.cluster()?, &unit)
-        .await
-        .map_err(|error| reason(&error))?;
-    Ok(text::wrap([format!(
-        "`tofu apply` will create {unit} stopped. Then copy its data with `homelabctl cp --replace`, run `homelabctl start {}`, and apply again.",
-        unit.argument()
-    )]))
+#[derive(Args)]
+pub(crate) struct Restart {
+    /// Leave the restart to the agent, and return at once. The agent restarts all named apps at the same time
+    #[arg(long)]
+    no_wait: bool,
+    #[command(flatten)]
+    power: Power,
 }
 
-pub(super) async fn run(args: Power, action: Action) -> Result<String> {
-    let cluster = args.connection.cluster()?;
-    let look = snapshot::read_basic(&cluster).await?;
-    if let (Unit::App(name), Action::Stop) = (args.apps.unit(), action)
-        && args.more.is_empty()
-        && look.fleet.has_job(&name)
-    {
-        return super::run::stop(&cluster, &name).await;
+impl Power {
+    fn units(&self) -> Vec<Unit> {
+        let apps = self.apps.iter().cloned().map(Unit::App);
+        apps.chain(self.stack.clone().map(Unit::Stack)).collect()
     }
-    let unit = args.apps.unit();
-    if action == Action::Start
-        && args.more.is_empty()
-        && unit.apps(&look.fleet).is_empty()
-        && first_stop::end(&cluster, &look.fleet, &unit).await?
-    {
-        return Ok(format!("The {unit} will start when an apply creates it."));
+}
+
+pub(super) async fn stop(Stop { new, power }: Stop) -> Result<String> {
+    if !new {
+        return run(power, Action::Stop, true).await;
     }
-    let mut apps = args
-        .apps
-        .resolve(&cluster, &look.fleet)
-        .map_err(|error| match action {
+    let (units, cluster) = (power.units(), power.connection.cluster()?);
+    let mut lines = Vec::new();
+    for unit in units {
+        first_stop::set(&cluster, &unit)
+            .await
+            .map_err(|error| error.describe_in_full())?;
+        lines.push(format!(
+            "`tofu apply` will create {unit} stopped. Then copy its data with `homelabctl cp --replace`, run `homelabctl start {}`, and apply again.",
+            unit.argument()
+        ));
+    }
+    Ok(text::wrap(lines))
+}
+
+pub(super) async fn start(power: Power) -> Result<String> {
+    run(power, Action::Start, true).await
+}
+
+pub(super) async fn restart(Restart { no_wait, power }: Restart) -> Result<String> {
+    run(power, Action::Restart, !no_wait).await
+}
+
+/// Returns the apps of all units, each once.
+fn resolve(
+    cluster: &Cluster,
+    fleet: &Fleet,
+    units: &[Unit],
+    action: Action,
+) -> Result<Vec<String>> {
+    let mut all = Vec::new();
+    for unit in units {
+        let found = apps::resolve(cluster, fleet, unit).map_err(|error| match action {
             Action::Stop => format!(
                 "{error}\nTo make an apply create it stopped, run `homelabctl stop --new {}`.",
                 unit.argument()
@@ -80,11 +99,29 @@ pub(super) async fn run(args: Power, action: Action) -> Result<String> {
             .into(),
             Action::Start | Action::Restart => error,
         })?;
-    for name in &args.more {
-        if !apps.contains(name) {
-            apps.extend(Apps::of_app(name).resolve(&cluster, &look.fleet)?);
+        for app in found {
+            all.extend((!all.contains(&app)).then_some(app));
         }
     }
+    Ok(all)
+}
+
+async fn run(args: Power, action: Action, waits: bool) -> Result<String> {
+    let (units, cluster) = (args.units(), args.connection.cluster()?);
+    let look = snapshot::read_basic(&cluster).await?;
+    match (action, &units[..]) {
+        (Action::Stop, [Unit::App(name)]) if look.fleet.has_job(name) => {
+            return super::run::stop(&cluster, name).await;
+        }
+        (Action::Start, [unit])
+            if unit.apps(&look.fleet).is_empty()
+                && first_stop::end(&cluster, &look.fleet, unit).await? =>
+        {
+            return Ok(format!("The {unit} will start when an apply creates it."));
+        }
+        _ => {}
+    }
+    let mut apps = resolve(&cluster, &look.fleet, &units, action)?;
     let context = interruptible(&cluster, TIMEOUT);
     let runs = |app: &String| !look.fleet.app(app).must_stay_off();
     match action {
@@ -132,15 +169,34 @@ pub(super) async fn run(args: Power, action: Action) -> Result<String> {
         }
     }
     let (mut lines, mut evacuated) = (Vec::new(), Vec::new());
+    let (mut partial, mut with_agent) = (Vec::new(), Vec::new());
     for app in &apps {
+        if !waits {
+            let left = Box::pin(power::restart_by_agent(&context, app)).await;
+            if left.map_err(|error| describe(&error, app, action))? {
+                lines.push(format!(
+                    "The agent restarts app {app}. `homelabctl status {app}` shows the result."
+                ));
+                with_agent.push(app);
+                continue;
+            }
+            text::print([format!(
+                "No agent can restart app {app} now, so the command waits."
+            )])?;
+        }
         let has_failed = matches!(look.fleet.app(app).progress(), Progress::Failed(_));
         let dropped = has_failed.then(|| {
             "Its last change has failed, and is no longer tried. The next plan shows it again."
                 .to_owned()
         });
-        let waits = describe_waits(&look, app, action);
+        let times = describe_waits(&look, app, action);
+        let offer = if waits && action == Action::Restart && look.fleet.agent().is_some() {
+            " With --no-wait, the agent does the waiting."
+        } else {
+            ""
+        };
         text::print(
-            [format!("{doing} app {app}.{waits}")]
+            [format!("{doing} app {app}.{times}{offer}")]
                 .into_iter()
                 .chain(dropped),
         )?;
@@ -154,18 +210,20 @@ pub(super) async fn run(args: Power, action: Action) -> Result<String> {
             .await
             .map_err(|error| describe(&error, app, action))?;
         evacuated.extend(skipped.evacuated);
+        partial.extend((!skipped.warnings.is_empty()).then_some(app));
         lines.extend(skipped.warnings);
     }
     if !evacuated.is_empty() {
         return Err(format!("{} can't start on an evacuated member. Run `incus cluster restore MEMBER`, and then this command again", evacuated.join(", ")).into());
     }
-    let is_partial = !lines.is_empty();
-    let units = if args.more.is_empty() {
-        vec![unit]
-    } else {
-        Vec::from_iter(apps.into_iter().map(Unit::App))
-    };
-    lines.extend(units.iter().map(|unit| outcome(unit, action, is_partial)));
+    for unit in &units {
+        let has_any = |names: &[&String]| {
+            unit.apps(&look.fleet)
+                .iter()
+                .any(|app| names.contains(&app))
+        };
+        lines.extend((!has_any(&with_agent)).then(|| outcome(unit, action, has_any(&partial))));
+    }
     Ok(text::wrap(lines))
 }
 
@@ -213,21 +271,6 @@ fn outcome(unit: &Unit, action: Action, is_partial: bool) -> String {
     }
 }
 
-fn reason(error: &Error) -> String {
-    match error {
-        Error::Preflight { issues, .. } => Vec::from_iter(
-            issues
-                .iter()
-                .map(|one| format!("{}. {}", one.summary, one.detail)),
-        )
-        .join("\n"),
-        Error::Rollout(RolloutError::RolloutFailed { failure, .. }) => {
-            format!("{}: {}", failure.candidate, failure.record.error)
-        }
-        other => other.describe(),
-    }
-}
-
 fn describe(error: &Error, app: &str, action: Action) -> String {
     if let Error::Stopped { .. } = error {
         return format!(
@@ -235,7 +278,7 @@ fn describe(error: &Error, app: &str, action: Action) -> String {
             action.verb()
         );
     }
-    let reason = reason(error);
+    let reason = error.describe_in_full();
     format!(
         "the {} of app {app} has failed: {reason}\n`homelabctl status {app}` shows what runs now.",
         action.verb()

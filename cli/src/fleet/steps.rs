@@ -28,6 +28,11 @@ impl Steps {
         Self(bar)
     }
 
+    /// Hides the bar while `print` writes.
+    pub(super) fn suspend(&self, print: impl FnOnce()) {
+        self.0.suspend(print);
+    }
+
     pub(super) fn show(&self, activity: Activity<'_>) {
         let bar = &self.0;
         if let Some(phase) = activity.phase {

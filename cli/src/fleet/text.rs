@@ -31,18 +31,20 @@ pub(super) fn wrap(lines: impl IntoIterator<Item = String>) -> String {
 }
 
 /// Aligns the columns of `rows`, of which the first is the heading. Strips control characters.
-pub(super) fn table<const N: usize>(rows: Vec<[String; N]>) -> String {
+pub(super) fn table<Row: AsRef<[String]>>(rows: Vec<Row>) -> String {
     let width = |column: usize| {
         rows.iter()
-            .map(|row| row[column].chars().count())
+            .map(|row| row.as_ref()[column].chars().count())
             .max()
             .unwrap_or(0)
     };
-    let widths: [usize; N] = core::array::from_fn(width);
-    let line = |row: &[String; N]| {
+    let columns = rows.first().map_or(0, |row| row.as_ref().len());
+    let widths = Vec::from_iter((0..columns).map(width));
+    let line = |row: &Row| {
         let cells: String = row
+            .as_ref()
             .iter()
-            .zip(widths)
+            .zip(&widths)
             .map(|(cell, width)| format!("{cell:width$}  "))
             .collect();
         plain(cells.trim_end())

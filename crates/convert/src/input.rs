@@ -1,20 +1,21 @@
 //! Reads input files as editors save them, up to a size limit.
 
 use std::fs::File;
-use std::io::{self, Read as _};
+use std::io::{self, Read};
 use std::path::Path;
+use std::sync::OnceLock;
 
 use crate::report::{Diagnostic, Location};
 
 /// The size limit of one input file.
 pub(crate) const MAX_BYTES: usize = 1 << 20;
 
-/// Reads a file. Fails with [`io::ErrorKind::FileTooLarge`] above [`MAX_BYTES`], without reading the rest.
+/// Reads a file, or stdin for `-`. Fails with [`io::ErrorKind::FileTooLarge`] above [`MAX_BYTES`], without reading the rest.
 pub(crate) fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    File::open(path)?
-        .take(MAX_BYTES as u64 + 1)
-        .read_to_end(&mut bytes)?;
+    let bytes = match File::open(path) {
+        Err(_) if path == Path::new("-") => read_stdin()?,
+        file => read_limited(file?)?,
+    };
     if bytes.len() > MAX_BYTES {
         return Err(io::Error::new(
             io::ErrorKind::FileTooLarge,
@@ -22,6 +23,19 @@ pub(crate) fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
         ));
     }
     Ok(bytes)
+}
+
+fn read_limited(reader: impl Read) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    reader.take(MAX_BYTES as u64 + 1).read_to_end(&mut bytes)?;
+    Ok(bytes)
+}
+
+/// A conversion reads its main file several times, so the first call keeps the input.
+fn read_stdin() -> io::Result<Vec<u8>> {
+    static INPUT: OnceLock<Result<Vec<u8>, io::ErrorKind>> = OnceLock::new();
+    let input = INPUT.get_or_init(|| read_limited(io::stdin()).map_err(|error| error.kind()));
+    Ok(input.clone()?)
 }
 
 /// Reads a text file in UTF-8 or UTF-16. Drops a byte order mark, and turns each line ending into `\n`.

@@ -56,6 +56,9 @@ pub struct Environment {
     pub os_name: String,
     /// The version of the operating system.
     pub os_version: String,
+    pub kernel_version: String,
+    /// The firewall driver: `nftables` or `xtables`.
+    pub firewall: String,
 }
 
 /// Reads the server's information and config.

@@ -7,6 +7,7 @@ use domain_automation::agent::report;
 use domain_automation::doctor::{
     self, ClockReading, IncusOs, Machine, ManagedBridge, Observation, SilentEndpoint,
 };
+use domain_automation::self_test::project::DESCRIPTION;
 use domain_automation::usage::Fill;
 use domain_fleet::facts::Facts;
 use domain_fleet::observation::Status;
@@ -25,7 +26,7 @@ use crate::cluster::Cluster;
 use crate::context::clock;
 use crate::error::Error;
 use crate::observe::snapshot::{self, Snapshot};
-use crate::{private_network, reboot, service, store};
+use crate::{private_network, reboot, self_test, service, store};
 
 /// A request to a member that is off hangs until Incus lists the member as offline.
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(20);
@@ -47,6 +48,8 @@ pub async fn report(cluster: &Cluster, tofu_version: Option<String>) -> Result<R
         certificates: crate::trust::certificates(cluster).await?,
         warnings: store::project::check_certificate(cluster).await?,
         current_problems: status.problems.len(),
+        has_self_test: self_test::project::description(cluster).await?.as_deref()
+            == Some(DESCRIPTION),
         tofu_version,
         at: snapshot.at,
         ..Observation::default()

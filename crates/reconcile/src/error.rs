@@ -66,6 +66,12 @@ fn summaries(issues: &[Issue]) -> String {
     summaries.join("; ")
 }
 
+/// Lists each issue with its advice, one in a line.
+pub(crate) fn describe_issues(issues: &[Issue]) -> String {
+    let line = |one: &Issue| format!("{}. {}", one.summary, one.detail);
+    Vec::from_iter(issues.iter().map(line)).join("\n")
+}
+
 impl Error {
     /// Fails with [`Error::Preflight`] unless `issues` is empty.
     pub(crate) fn unless_empty(app: &str, issues: Vec<Issue>) -> Result<(), Self> {
@@ -83,6 +89,17 @@ impl Error {
     /// Returns the message and all its causes in one line.
     pub fn describe(&self) -> String {
         describe(self)
+    }
+
+    /// Like [`Self::describe`], but with the advice of a preflight and the error of a failed workload.
+    pub fn describe_in_full(&self) -> String {
+        match self {
+            Self::Preflight { issues, .. } => describe_issues(issues),
+            Self::Rollout(RolloutError::RolloutFailed { failure, .. }) => {
+                format!("{}: {}", failure.candidate, failure.record.error)
+            }
+            other => other.describe(),
+        }
     }
 
     fn cause(&self) -> Option<&incus::Error> {

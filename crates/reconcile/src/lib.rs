@@ -27,6 +27,7 @@ pub mod protection;
 pub mod reboot;
 pub mod recovery;
 mod root_disk;
+pub mod self_test;
 pub mod service;
 pub mod shutdown;
 pub mod stack;

@@ -57,10 +57,14 @@ impl Surroundings {
                 folder.display()
             )
         };
+        let same = ClusterConfig {
+            endpoints: vec![format!("unix://{}", socket.display())],
+            ..ClusterConfig::default()
+        };
         let project = self
             .project
             .iter()
-            .filter(|(_, config)| *config != ClusterConfig::default());
+            .filter(|(_, config)| ![&ClusterConfig::default(), &same].contains(&config));
         let of_project = project.map(|(folder, _)| {
             instead(
                 "the project in",
@@ -112,6 +116,14 @@ mod tests {
             (remote(), "/lab", 2),
             (remote(), "/incus/", 1),
             (ClusterConfig::default(), "/incus", 0),
+            (
+                ClusterConfig {
+                    endpoints: vec!["unix:///incus/unix.socket".to_owned()],
+                    ..ClusterConfig::default()
+                },
+                "/incus",
+                0,
+            ),
         ] {
             let surroundings = Surroundings {
                 socket: Some("/incus/unix.socket".into()),

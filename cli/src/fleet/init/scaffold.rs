@@ -38,7 +38,7 @@ impl Scaffold {
             .any(|path| exists(path))
             || has(&["backend"]);
         let plain_state = has_state.then_some(
-            "the project has a state. The guide \"Keep the state safe\" shows how to encrypt it",
+            "the project has a state. \"Encrypt the state\" in the reference page \"State\" has the steps",
         );
         let no_agent = match target.agent {
             Agent::Impossible(reason) => Some(reason),
@@ -49,12 +49,12 @@ impl Scaffold {
         let config = serde_json::to_string_pretty(&target.config)? + "\n";
         for (name, purpose, text, obstacle) in [
             ("versions.tf", "the source of the provider", include_str!("versions.tf"), has(&["required_providers"]).then_some("you have `required_providers`. It needs `homelab = { source = \"homelab-ops/homelab\" }`")),
-            ("providers.tf", "the connection to Incus", &provider(&target.config), has(&["provider", "homelab"]).then_some("you have a provider block. Add `strict = true` to it, and check that homelab.json names the same cluster")),
+            ("providers.tf", "the provider block, which reads homelab.json", &provider(&target.config), has(&["provider", "homelab"]).then_some("you have a provider block. Add `strict = true` to it, and check that homelab.json names the same cluster")),
             ("agent.tf", "the agent, with its status page on port 9440", &agent(target), no_agent),
             (ENCRYPTION_FILE, "the encryption of the state", include_str!("encryption.tf"), declared(has(&["encryption"])).or(plain_state)),
             ("backup_settings.tf", "the backups of converted apps, which are still off", include_str!("backup_settings.tf"), declared(has_backup)),
             (".gitignore", "keeps the state and private keys out of git", include_str!("gitignore"), exists(".gitignore").then_some("it exists. Make sure that it lists .terraform/, *.tfstate* and your private keys")),
-            (project::FILE, "the cluster for homelabctl in this folder", &config, None),
+            (project::FILE, "the cluster, for OpenTofu and homelabctl", &config, None),
         ] {
             self.add(name, purpose, obstacle, [(name.to_owned(), text.to_owned())]);
         }
@@ -107,43 +107,14 @@ fn existing_blocks() -> io::Result<Vec<Block>> {
     Ok(blocks.flat_map(open).collect())
 }
 
+/// The block reads the project's file, so the connection stands in one place.
 fn provider(config: &ClusterConfig) -> String {
-    let text = |value: &Option<String>| value.as_deref().map(quote);
-    let list = |values: &[String]| {
-        (!values.is_empty()).then(|| {
-            format!(
-                "[{}]",
-                Vec::from_iter(values.iter().map(|one| quote(one))).join(", ")
-            )
-        })
-    };
-    let block = block(
-        "provider \"homelab\"",
-        [
-            ("remote", text(&config.remote)),
-            ("endpoints", list(&config.endpoints)),
-            ("server_fingerprints", list(&config.server_fingerprints)),
-            (
-                "client_certificate",
-                text(&config.client_certificate_file).map(|path| format!("file({path})")),
-            ),
-            (
-                "client_key",
-                text(&config.client_key_file).map(|path| {
-                    format!(
-                        "try(file({path}), null) # a clone without the file uses HOMELAB_CLIENT_KEY"
-                    )
-                }),
-            ),
-            ("project", text(&config.project)),
-            ("fleet_project", text(&config.fleet_project)),
-            ("strict", Some("true".to_owned())),
-        ],
-    );
-    format!(
-        "# {} has the same connection for homelabctl.\n# With `strict`, an apply refuses to lose a volume or to ignore a misspelled setting.\n{block}",
-        project::FILE
-    )
+    let pinned = config.server_fingerprints.iter().map(|fingerprint| {
+        format!(
+            "\n# The server had this certificate when the project was created. Compare it with `incus info` on a member:\n# {fingerprint}\n"
+        )
+    });
+    include_str!("providers.tf").to_owned() + &String::from_iter(pinned)
 }
 
 fn agent(target: &Target) -> String {

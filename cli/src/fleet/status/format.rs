@@ -78,7 +78,7 @@ fn details(finding: &Finding, now: Moment) -> Vec<String> {
             "  Next attempt: now".to_owned()
         }
     }));
-    lines.push(format!("  {}", finding.help));
+    lines.extend((!finding.help.is_empty()).then(|| format!("  {}", finding.help)));
     lines
 }
 

@@ -148,7 +148,7 @@ pub(super) fn add(
             .with("mode", if is_read_only { "0444" } else { "0666" })
     };
     if path.starts_with("/dev/dri") {
-        context.report.todo(location, "On IncusOS, a GPU needs the firmware of the application `gpu-support`. See the guide \"IncusOS\".");
+        context.report.todo(location, "On IncusOS, a GPU needs the firmware of the application `gpu-support`. See \"Seeds\" in the reference page \"Machines and members\".");
     }
     let whole = [
         ("/dev/dri", "gpu", "GPUs"),

@@ -36,6 +36,8 @@ pub struct Observation {
     pub warnings: Vec<Issue>,
     /// The number of problems in `homelabctl status`.
     pub current_problems: usize,
+    /// Whether the project of `doctor --try` exists.
+    pub has_self_test: bool,
     /// The version of OpenTofu on this computer.
     pub tofu_version: Option<String>,
     pub at: Moment,
@@ -56,6 +58,12 @@ pub fn report(seen: &Observation, fleet: &Fleet, facts: &Facts) -> Report {
             format!("Run `incus project create {name}`, or correct `project`."),
         ));
     }
+    report.problems.extend(seen.has_self_test.then(|| {
+        Finding::new(
+            "The throw-away apps of `homelabctl doctor --try` still exist",
+            "Unless that command is still running, run `homelabctl doctor --clean-up`.",
+        )
+    }));
     versions::check(seen, fleet, facts, &mut report);
     machines::check(seen, facts, &mut report);
     storage::check(seen, fleet, facts, &mut report);

@@ -7,6 +7,7 @@ pub mod job;
 pub mod maintenance;
 pub mod notify;
 pub mod reboot;
+pub mod self_test;
 pub mod shutdown;
 pub mod sync;
 pub mod uninstall;

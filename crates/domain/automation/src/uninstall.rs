@@ -72,7 +72,7 @@ pub fn check<'a>(
     let declared = Vec::from_iter(apps.chain(jobs).chain(stacks).chain(networks));
     if !declared.is_empty() {
         return Err(format!(
-            "the fleet still has {}. Destroy them first, as the guide \"Uninstall\" shows",
+            "the fleet still has {}. Destroy them first, as the reference page \"Uninstall\" shows",
             declared.join(", ")
         ));
     }

@@ -9,7 +9,7 @@ use domain_protection::autostart;
 use domain_spec::app::AppSpec;
 use domain_workloads::power::{Action, Skipped};
 
-use super::publish::Purpose;
+use super::publish::{Purpose, can_leave_to_agent};
 use super::{ApplyRequest, agents, apply_for, follow, resume, rollout};
 use crate::cluster::Cluster;
 use crate::context::Context;
@@ -88,6 +88,26 @@ pub async fn run(context: &Context, app: &str, action: Action) -> Result<Skipped
     let after = result.and(retry_transient(|| sync_autostart(context, app)).await)?;
     let (first, last) = (snapshot.app(app), after.app(app));
     Ok(Skipped::after(action, &after.fleet, app, &first, &last))
+}
+
+/// Publishes a restart for the acting agent, and returns at once. Returns `false` if no agent can take it.
+pub async fn restart_by_agent(context: &Context, app: &str) -> Result<bool, Error> {
+    let cluster = &context.cluster;
+    let snapshot = retry_transient(|| read_basic(cluster)).await?;
+    let mut entry = plan(context, &snapshot, app, Action::Restart)?;
+    let mut specs = entry.spec.iter();
+    if snapshot.fleet.app(app).must_stay_off()
+        || !specs.any(|spec| can_leave_to_agent(cluster, &snapshot, spec))
+    {
+        return Ok(false);
+    }
+    entry
+        .resume_info
+        .iter_mut()
+        .for_each(|info| info.run = None);
+    protection::upgrade::keep_failed(cluster, app, &snapshot.fleet).await?;
+    store::publish(cluster, app, &entry).await?;
+    Ok(true)
 }
 
 /// An older agent would neither copy nor back up a stopped app.

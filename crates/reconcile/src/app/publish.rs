@@ -387,7 +387,7 @@ async fn image_config(
 
 /// Whether an agent can run the rollout. Only the provider can roll out the agent app, because only the provider has
 /// the agent's image. Only the provider can roll out an imported app, because agents don't adopt instances.
-fn can_leave_to_agent(cluster: &Cluster, snapshot: &Snapshot, spec: &AppSpec) -> bool {
+pub(super) fn can_leave_to_agent(cluster: &Cluster, snapshot: &Snapshot, spec: &AppSpec) -> bool {
     spec.r#type != AppType::Agent
         && spec.adopts.is_empty()
         && snapshot.fleet.hold(&spec.name, snapshot.at).is_none()

@@ -51,6 +51,22 @@ pub(crate) async fn run(
     member: &Option<String>,
     hooks: &[Hook],
 ) -> Result<(), Error> {
+    match try_run(fence, member, hooks).await? {
+        None => Ok(()),
+        Some(error) => Err(Error::refused(format!(
+            "the start hooks have failed on {}. They need `nft`, `ip`, `bridge` and the kernel's VXLAN: {}",
+            machine(member),
+            error.describe()
+        ))),
+    }
+}
+
+/// Returns the error of the start if a hook has failed. Fails if Incus can't create or delete the runner.
+pub(crate) async fn try_run(
+    fence: &Fence<'_>,
+    member: &Option<String>,
+    hooks: &[Hook],
+) -> Result<Option<Error>, Error> {
     let (cluster, machine) = (fence.cluster(), machine(member));
     let _only_runner = cluster
         .reads
@@ -96,10 +112,7 @@ pub(crate) async fn run(
     let log = lxc::of_start(cluster, name, Kind::Container).await;
     delete().await?;
     match started {
-        Err(error) if !hook_runner::has_finished(&log?) => Err(Error::refused(format!(
-            "the start hooks have failed on {machine}. They need `nft`, `ip`, `bridge` and the kernel's VXLAN: {}",
-            error.describe()
-        ))),
-        _ => Ok(()),
+        Err(error) if !hook_runner::has_finished(&log?) => Ok(Some(error)),
+        _ => Ok(None),
     }
 }

@@ -52,7 +52,7 @@ impl Certificate {
                 format!("The trusted certificate {name:?}"),
                 CLIENT_NOTICE_DAYS,
                 format!(
-                    "Replace it, as the guide \"Replace a certificate\" says. If nobody uses it, remove it from your `homelab_trust`, or else run `incus config trust remove {fingerprint:.12}`."
+                    "Replace it, as the guide \"Access and certificates\" says. If nobody uses it, remove it from your `homelab_trust`, or else run `incus config trust remove {fingerprint:.12}`."
                 ),
             ),
         };

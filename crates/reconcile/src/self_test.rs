@@ -1,0 +1,106 @@
+//! Runs the checks of `homelabctl doctor --try` in a project of their own. `domain_automation::self_test` chooses them.
+
+mod apps;
+mod checks;
+mod network;
+pub mod project;
+
+use core::time::Duration;
+
+use domain_automation::self_test::specs::Specs;
+use domain_automation::self_test::{Check, Results, Subject};
+use domain_fleet::facts::Facts;
+use futures_util::future::join_all;
+use incus::server::{self, Environment};
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+
+use crate::app::preflight;
+use crate::cluster::Cluster;
+use crate::context::Context;
+use crate::context::deadline::Deadline;
+use crate::error::Error;
+use crate::observe::snapshot::read_basic;
+use apps::Apps;
+
+/// The time for one check on all members. The first start downloads the image.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(10 * 60);
+
+/// A request to a member that is off hangs until Incus lists the member as offline.
+const MEMBER_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// A self-test that has only read the cluster so far.
+pub struct SelfTest {
+    pub results: Results,
+    pub facts: Facts,
+    /// What each member says about its software, in the order of `results.members`.
+    pub environments: Vec<Option<Environment>>,
+    /// Whether the project of an earlier run exists.
+    pub is_left_over: bool,
+    specs: Specs,
+    cluster: Cluster,
+}
+
+impl SelfTest {
+    /// `user` has the projects of the user's apps.
+    pub async fn read(user: &Cluster, image: String, first_port: u16) -> Result<Self, Error> {
+        user.server().await?;
+        let facts = Facts::clone(&*preflight::facts(user).await?);
+        let snapshot = read_basic(user).await?;
+        let names = snapshot.listing.machine_names();
+        let results = Results::new(names.clone(), &snapshot.listing.members, &facts)
+            .map_err(Error::refused)?;
+        let environments = join_all(names.iter().map(async |name| {
+            let read = user.client.send(snapshot.aim(server::get(), name));
+            Some(timeout(MEMBER_TIMEOUT, read).await.ok()?.ok()?.environment)
+        }));
+        let specs = Specs {
+            image,
+            first_port,
+            is_clustered: facts.server.is_clustered,
+        };
+        let any = Subject {
+            index: 0,
+            member: "any".to_owned(),
+        };
+        specs
+            .job(&any)
+            .map_err(|error| Error::refused(apps::describe_invalid(error)))?;
+        Ok(Self {
+            environments: environments.await,
+            results,
+            is_left_over: project::is_left_over(user).await?,
+            cluster: project::cluster(user),
+            specs,
+            facts,
+        })
+    }
+
+    /// Creates the project, and runs the checks until `stop` is cancelled. The caller must call [`project::remove`] afterwards.
+    pub async fn run(
+        &mut self,
+        stop: &CancellationToken,
+        on_result: &dyn Fn(Check, &Results),
+    ) -> Result<(), Error> {
+        project::create(&self.cluster, &self.facts).await?;
+        for check in Check::ALL {
+            let subjects = self.results.begin(check);
+            let deadline = Deadline::new(stop.clone(), CHECK_TIMEOUT);
+            let apps = Apps {
+                context: &Context::new(&self.cluster, &deadline),
+                specs: &self.specs,
+                results: &self.results,
+            };
+            let outcomes = Box::pin(checks::run(apps, check, &subjects)).await;
+            // The failures of an interrupted check say nothing about the members.
+            if stop.is_cancelled() {
+                break;
+            }
+            for (subject, outcome) in subjects.iter().zip(outcomes) {
+                self.results.record(check, subject.index, outcome);
+            }
+            on_result(check, &self.results);
+        }
+        Ok(())
+    }
+}

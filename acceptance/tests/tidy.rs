@@ -209,7 +209,10 @@ fn every_invariant_names_a_test_that_exists() {
             wrong.push(format!("invariant {number}: {check} doesn't exist"));
         }
     }
-    assert_none("correct the invariants in docs/contributing/architecture.md:", &wrong);
+    assert_none(
+        "correct the invariants in docs/contributing/architecture.md:",
+        &wrong,
+    );
 }
 
 /// Returns the numbered items of the section "Invariants", each with its continuation lines.

@@ -92,13 +92,11 @@ fn pages(provider: &dyn Provider, files: &Files) -> BTreeMap<String, String> {
         pages.insert(FUNCTION.page(name), page);
     }
     let written = files.paths().filter(|path| guide::is_written(path));
-    let mut guides: BTreeMap<String, String> = written
+    let guides: BTreeMap<String, String> = written
         .filter_map(|path| Some((path.to_owned(), files.text(path)?.to_owned())))
         .collect();
     if !ephemerals.is_empty() {
-        let guide = guide::of_ephemerals(&ephemerals);
-        guides.insert(guide::PATH.to_owned(), guide.clone());
-        pages.insert(guide::PATH.to_owned(), guide);
+        pages.insert(guide::PATH.to_owned(), guide::of_ephemerals(&ephemerals));
     }
     let index = page::index(&provider.schema(), &guides, &pages, files);
     pages.insert("docs/index.md".to_owned(), index);

@@ -49,7 +49,7 @@ impl Rule {
 
 pub(crate) fn attribute() -> Attribute {
     Attribute::bool("strict").optional().describe(
-        "Whether an apply [refuses](guides/operating-apps.md#strict-mode) an undeclared VOLUME, a lost or renamed volume, \
+        "Whether an apply [refuses](reference/rollouts.md#strict-mode) an undeclared VOLUME, a lost or renamed volume, \
          a machine without `root_disk`, a virtual machine that doesn't show that it works, the removal of a member that \
          runs IncusOS, and a misspelled setting. If unset, the provider only warns. Later releases add nothing to this list.",
     )

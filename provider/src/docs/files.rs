@@ -106,7 +106,10 @@ fn collect(path: &str, files: &mut BTreeMap<String, String>) {
         }
         if entry.file_type().expect("listing a folder").is_dir() {
             collect(&path, files);
-        } else if !name.ends_with(".png") {
+        } else if name.ends_with(".png") {
+            // A link to a picture only needs its path.
+            files.insert(path, String::new());
+        } else {
             let text =
                 fs::read_to_string(root().join(&path)).expect("pages and examples are UTF-8");
             files.insert(path, text);

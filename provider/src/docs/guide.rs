@@ -11,40 +11,23 @@ pub(super) const ORDER: &[&str] = &[
     "getting-started",
     "three-mini-pcs",
     "concepts",
-    "provider-blocks",
     "convert-compose-files",
-    "convert-networks",
-    "convert-a-fleet-repository",
-    "official-images",
-    "secrets",
-    "stacks",
+    "apps",
+    "storage",
+    "networking",
     "jobs",
-    "nas-shares",
-    "virtual-machines",
-    "reach-your-app",
-    "front-door",
-    "images-and-registries",
-    "operating-apps",
-    "differences-from-docker",
-    "protect-your-data",
-    "failures",
-    "safe-state",
+    "upgrades",
     "daily-chores",
-    "keep-it-running",
+    "backups",
+    "failures",
     "monitoring",
-    "deploy-from-git",
-    "moving-apps",
-    "overlapping-operations",
-    "upgrading",
+    "git-and-state",
     "troubleshooting",
-    "uninstall",
     "incusos",
-    "install-media",
     "members",
-    "replace-certificates",
+    "certificates",
     "remote-sites",
     "raspberry-pi",
-    "ephemeral-resources",
 ];
 
 /// Returns the place of a guide in the index. A guide that [`ORDER`] lacks comes last.
@@ -58,6 +41,11 @@ pub(super) fn position(path: &str) -> usize {
 /// Whether `path` is a guide that is not generated.
 pub(super) fn is_written(path: &str) -> bool {
     path.starts_with(GUIDES) && !is_generated(path)
+}
+
+/// Whether `path` is a page for look-up that is not generated from a schema.
+pub(super) fn is_topic(path: &str) -> bool {
+    path.starts_with("docs/reference/") || ["docs/limits.md", "docs/performance.md"].contains(&path)
 }
 
 /// Renders the guide, with one section for each page.

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use tfplugin::{IdentitySchema, Resource, Schema};
 
 use super::files::Files;
+use super::guide;
 use super::{IMPORTS, Kind, PROVIDER_EXAMPLE, RESOURCE, attributes};
 
 pub(super) const GUIDES: &str = "docs/guides/";
@@ -23,13 +24,13 @@ pub(super) fn index(
     page.push_str("\n\n");
     page.push_str(&example(PROVIDER_EXAMPLE, files));
     page.push_str(&list(guides));
-    page.push_str(&reference(pages));
+    page.push_str(&reference(pages, files));
     page.push_str(&attributes::section(&schema.attributes));
     with_final_newline(page)
 }
 
 /// Renders the links to the reference pages, because a git host has no sidebar.
-fn reference(pages: &BTreeMap<String, String>) -> String {
+fn reference(pages: &BTreeMap<String, String>, files: &Files) -> String {
     let row = |kind: &Kind| {
         let folder = format!("docs/{}/", kind.folder);
         let names = pages
@@ -39,10 +40,28 @@ fn reference(pages: &BTreeMap<String, String>) -> String {
             Vec::from_iter(names.map(|name| format!("[{name}]({}/{name}.md)", kind.folder)));
         (!links.is_empty()).then(|| format!("- {}s: {}\n", kind.word, links.join(", ")))
     };
+    let topics = files.paths().filter(|path| guide::is_topic(path));
+    let topics = topics.filter_map(|path| Some((path, files.text(path)?)));
+    let of_ephemerals = pages
+        .get(guide::PATH)
+        .map(|text| (guide::PATH, text.as_str()));
     format!(
-        "## Reference\n\n{}\n",
-        String::from_iter(super::KINDS.iter().filter_map(row))
+        "## Reference\n\n{}- Commands: [homelabctl](homelabctl.md)\n\n### Rules, limits and formats\n\n{}\n",
+        String::from_iter(super::KINDS.iter().filter_map(row)),
+        String::from_iter(
+            topics
+                .chain(of_ephemerals)
+                .map(|(path, text)| link(path, text))
+        )
     )
+}
+
+/// Renders the entry of a list of pages.
+fn link(path: &str, text: &str) -> String {
+    let title = front_matter_value(text, "page_title").unwrap_or(path);
+    let target = path.strip_prefix("docs/").unwrap_or(path);
+    let description = front_matter_value(text, "description").unwrap_or_default();
+    format!("- [{title}]({target}): {description}\n")
 }
 
 /// Renders the page of a resource, including its import section.
@@ -92,14 +111,8 @@ pub(super) fn example(path: &str, files: &Files) -> String {
 
 /// Renders the list of guides with their descriptions.
 fn list(guides: &BTreeMap<String, String>) -> String {
-    let link = |(path, text): (&String, &String)| {
-        let title = front_matter_value(text, "page_title").unwrap_or(path);
-        let target = path.strip_prefix("docs/").unwrap_or(path);
-        let description = front_matter_value(text, "description").unwrap_or_default();
-        format!("- [{title}]({target}): {description}\n")
-    };
     let mut sorted = Vec::from_iter(guides);
-    sorted.sort_by_key(|(path, _)| super::guide::position(path));
+    sorted.sort_by_key(|(path, _)| guide::position(path));
     let (mut page, mut heading) = (String::new(), "");
     for guide in sorted {
         let category = front_matter_value(guide.1, "subcategory").unwrap_or_default();
@@ -107,7 +120,7 @@ fn list(guides: &BTreeMap<String, String>) -> String {
             page += &format!("\n### {category}\n\n");
             heading = category;
         }
-        page += &link(guide);
+        page += &link(guide.0, guide.1);
     }
     if page.is_empty() {
         page

@@ -1,4 +1,4 @@
-//! Follows the guide "A Raspberry Pi without a cluster" block by block. The device is an emulated machine.
+//! Follows the guide "Devices" block by block. The device is an emulated machine.
 
 mod upgrades;
 

@@ -106,7 +106,7 @@ fn by_vote(site: &Site) -> Result<([&Member; 2], &Member)> {
 
 /// Runs the guide's recovery commands. Replaces `systemctl` with the lab's own start and stop.
 fn follow_the_guide(chosen: &Member, alive: &[&Member], dead: &Member) -> Result<()> {
-    let commands = guide::commands("Most voters are dead: quorum is lost")?;
+    let commands = guide::commands("Recover the quorum on plain Linux")?;
     for command in &commands {
         let words: Vec<&str> = command.iter().map(String::as_str).collect();
         match words.as_slice() {

@@ -1,4 +1,4 @@
-//! Tests the section "From nothing, in two steps" of the guide about members. Ctrl-C interrupts the second apply.
+//! Tests the section "Install between two applies" of the guide about members. Ctrl-C interrupts the second apply.
 
 use anyhow::{Result, ensure};
 
@@ -16,7 +16,7 @@ pub(super) fn two_and_stopped(context: &Context) -> Result<()> {
 
     // The first apply must work while all machines are off.
     site.lab.members().iter().try_for_each(Member::power_off)?;
-    let commands = guide::commands("From nothing, in two steps")?;
+    let commands = guide::commands("Install between two applies")?;
     let [first, second] = commands.as_slice() else {
         anyhow::bail!("expected two commands in the guide: {commands:?}");
     };

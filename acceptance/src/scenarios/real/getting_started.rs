@@ -20,7 +20,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     let (workspace, observer) = (&site.workspace, site.lab.observer());
     let installed = Installed::make_install(context, workspace)?;
     let steps = blocks(PAGE, "sh")?;
-    let ([compose], [proxy], [init, convert, apply, request]) =
+    let ([compose], [proxy], [init, self_test, convert, apply, request]) =
         (blocks(PAGE, "yaml")?, blocks(PAGE, "hcl")?, &steps);
     let shell = |script: &str| {
         timed(script, || {
@@ -39,6 +39,9 @@ pub(super) fn run(context: &Context) -> Result<()> {
 
     // The lab's pool is on this machine's disk, which `doctor` may find full.
     shell(init)?.says_all(&["password manager", "Checked versions"])?;
+    shell(&format!("echo try | {self_test}"))?
+        .succeeded()?
+        .says("Tried the members: no problem")?;
     workspace.write("compose.yaml", &compose)?;
     shell(convert)?.succeeded()?;
     workspace.write("proxy.tf", &proxy)?;
@@ -63,7 +66,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     shell(&format!("{commit}; rm extra.tf; {sync}"))?.says("TF_VAR_NAME")?;
     shell(&format!("TF_VAR_extra=set {sync}"))?.says("commit a `backend` block")?;
 
-    let [destroy, uninstall, delete_data, remove] = blocks("docs/guides/uninstall.md", "sh")?;
+    let [destroy, uninstall, delete_data, remove] = blocks("docs/reference/uninstall.md", "sh")?;
     shell("homelabctl uninstall --delete-data --yes")?
         .failed()?
         .says("still has app agent")?;

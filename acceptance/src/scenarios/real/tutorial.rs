@@ -64,7 +64,7 @@ pub(super) fn rebuild(context: &Context) -> Result<()> {
         .iter()
         .filter(|member| member.name() != survivor)
         .try_for_each(Member::power_off)?;
-    let [forget, restore] = blocks("docs/guides/incusos.md", "sh")?;
+    let [forget, restore] = blocks("docs/reference/machines.md", "sh")?;
     tutorial
         .shell(&format!(
             "homelabctl status || echo no quorum; sleep 20; homelabctl release-leases {survivor} --yes; \
@@ -119,7 +119,7 @@ impl Tutorial {
         workspace.enter(&lab);
         workspace.set_timeout(Duration::from_secs(900));
         let steps = blocks(PAGE, "sh")?;
-        let ([machines, feeds, proxy], [keys, init, seeds, cluster, apps]) =
+        let ([machines, feeds, proxy], [keys, init, seeds, cluster, self_test, apps]) =
             (blocks(PAGE, "hcl")?, &steps);
         let this = Tutorial {
             workspace,
@@ -141,6 +141,9 @@ impl Tutorial {
             "{cluster}age -d -i keys/media.txt recovery-keys/m2-*"
         ))?
         .says("disk-key-of-10.99.0.12")?;
+        this.shell(&format!("echo try | {self_test}"))?
+            .says("Tried the members: no problem")?
+            .says_not("Not tried")?;
         this.workspace.write("feeds.tf", &feeds)?;
         this.workspace.write("proxy.tf", &proxy)?;
         this.shell(&format!(

@@ -6,7 +6,7 @@ use domain_spec::value::issue::{Issue, attribute};
 use super::inventory::{App, Inventory, Labels, Placement};
 use super::spec::AppSpec;
 
-const ADVICE: &str = "To bring the data along, see \"Rename an app\" in the guide \"A Raspberry Pi without a cluster\".";
+const ADVICE: &str = "To bring the data along, see \"Rename an app\" in the reference page \"Devices: rules and limits\".";
 
 /// Returns a warning if `new` lacks a volume of `old`.
 pub fn warning(new: &Layout, old: &Layout) -> Option<Issue> {

@@ -48,7 +48,7 @@ impl UnusedVolume {
             format!("App {app} has left data behind on device {device}"),
             format!(
                 "Container {container} kept a VOLUME of its image in {name}, which nothing mounts now. To bring the data along, see \
-                 \"Rename an app\" in the guide \"A Raspberry Pi without a cluster\". To delete it, run \
+                 \"Rename an app\" in the reference page \"Devices: rules and limits\". To delete it, run \
                  `homelabctl device exec {device} -- podman volume rm {name}`."
             ),
         )

@@ -117,19 +117,24 @@ fn the_index_links_to_each_reference_page() {
 
 #[test]
 fn the_index_shows_the_guides() {
-    let files = Files::of([(
-        "docs/guides/first.md",
-        "---\npage_title: \"The first\"\ndescription: |-\n  Is first.\n---\n",
-    )]);
+    let files = Files::of([
+        (
+            "docs/guides/first.md",
+            "---\npage_title: \"The first\"\ndescription: |-\n  Is first.\n---\n",
+        ),
+        (
+            "docs/reference/rules.md",
+            "---\npage_title: \"Rules\"\ndescription: |-\n  Has rules.\n---\n",
+        ),
+    ]);
     let page = &pages(&Sample, &files)["docs/index.md"];
     assert!(
         page.contains("description: |-\n  Shows everything.\n---"),
         "{page}"
     );
     assert!(
-        page.contains(
-            "## Guides\n\n- [Ephemeral resources](guides/ephemeral-resources.md): Keys and tokens"
-        ) && page.contains("\n- [The first](guides/first.md): Is first.\n"),
+        page.contains("## Guides\n\n- [The first](guides/first.md): Is first.\n")
+            && page.contains("formats\n\n- [Rules](reference/rules.md): Has rules.\n- [Ephemeral resources](guides/"),
         "{page}"
     );
 }

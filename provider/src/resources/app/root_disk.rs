@@ -29,7 +29,7 @@ pub(super) fn attribute() -> Attribute {
     ])
     .optional()
     .describe(
-        "The root disk of a [virtual machine or a system container](../guides/virtual-machines.md). Only a \
+        "The root disk of a [virtual machine or a system container](../reference/storage.md#virtual-machines-and-kept-root-disks). Only a \
          `generic-exclusive` app with one replica and without an OCI image can keep it.",
     )
 }

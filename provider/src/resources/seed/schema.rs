@@ -25,7 +25,7 @@ pub(super) fn schema() -> Schema {
              Rendering needs no network, and the plan refuses whatever IncusOS would refuse.\n\nA seed contains \
              secrets, such as the machine's private WireGuard key. The provider makes the keys once and keeps them in \
              the state, so keep the state in an encrypted backend. `homelabctl image write` writes the seed to a USB \
-             stick; see the guide \"Install media\".",
+             stick; see the guide \"Install IncusOS\".",
         )
     .attributes(inputs().into_iter().chain(options()).chain(outputs()))
 }

@@ -28,7 +28,7 @@ pub(super) fn schema() -> Schema {
              a member that is evacuated or removed.",
         ),
         Attribute::bool("isolated").optional().describe(
-            "Whether [only the stack's own apps](../guides/reach-your-app.md#who-can-connect) reach ports that no `service` \
+            "Whether [only the stack's own apps](../reference/networking.md#who-can-connect) reach ports that no `service` \
              publishes. The apps then can't reach the Incus API, and their names also resolve by DNS. Each `service` needs \
              an `address`. A change starts a new generation of each app. Needs Incus 7.0.2.",
         ),

@@ -5,7 +5,8 @@ use domain_fleet::member::Address;
 use super::observation::Version;
 use super::step::Step;
 
-pub const RESET_ADVICE: &str = "For IncusOS, see \"Reset a machine\" in the guide \"IncusOS\"";
+pub const RESET_ADVICE: &str =
+    "For IncusOS, see \"Reset a machine\" in the guide \"Install IncusOS\"";
 
 /// The next action for one member.
 #[derive(Debug, Clone, PartialEq, Eq)]

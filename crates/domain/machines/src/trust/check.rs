@@ -29,7 +29,7 @@ pub fn refusals(record: &TrustRecord, seen: &ObservedTrust) -> Vec<Issue> {
             Issue::new(
                 [],
                 format!("The {} has expired", one.purpose),
-                "Make a new one, as the guide \"Replace a certificate\" says. Nothing was changed.",
+                "Make a new one, as the guide \"Access and certificates\" says. Nothing was changed.",
             )
         })
     };

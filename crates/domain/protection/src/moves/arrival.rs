@@ -66,7 +66,7 @@ impl Plan {
              move there. If `incus storage volume list POOL` shows it on {to}, delete its files in that member's pool, and \
              then its record:\n  incus admin sql global \"DELETE FROM storage_volumes WHERE type = 3 AND name = '{name}' AND \
              node_id = (SELECT id FROM nodes WHERE name = '{to}') AND name NOT IN (SELECT name FROM instances WHERE node_id = \
-             storage_volumes.node_id)\"\nThe guide \"Moving apps\" has the details"
+             storage_volumes.node_id)\"\nThe reference page \"Failovers, moves and stops\" has the details"
         )
     }
 }

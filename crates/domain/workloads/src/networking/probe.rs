@@ -101,7 +101,7 @@ pub fn diagnose(sides: [&Side; 2], is_deaf: [bool; 2]) -> Option<Fault> {
     } else {
         (
             format!("no packet arrives at UDP port {PORT} of {}", deaf.join(" and ")),
-            "Allow that port between the members in each firewall. See \"Firewalls\" in the guide \"Reach your app\".".to_owned(),
+            "Allow that port between the members in each firewall. See \"Firewalls\" in the reference page \"Networking\".".to_owned(),
         )
     };
     Some(Fault {

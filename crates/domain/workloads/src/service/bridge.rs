@@ -17,7 +17,7 @@ use crate::stack::isolation;
 
 /// Tells the user how to open the firewall of a member.
 pub const FIREWALL_ADVICE: &str = "Docker, ufw and firewalld drop them unless you allow the traffic to and from the \
-    bridges of Incus. See \"Firewalls\" in the guide \"Reach your app\".";
+    bridges of Incus. See \"Firewalls\" in the reference page \"Networking\".";
 
 /// Returns the config of an app's own bridge, which replaces the bridge of `nic`. `shared` is the config of that bridge.
 /// Returns `None` if the move would drop an address or a rule that the user has set.

@@ -92,7 +92,7 @@ fn reload() -> Attribute {
     ])
     .optional()
     .describe(
-        "[Changes the content in the running workload](../guides/operating-apps.md#reload-a-file), without a new \
+        "[Changes the content in the running workload](../reference/rollouts.md#reload-a-file), without a new \
          generation. If the reload or the health check fails, the previous content returns. Set exactly one of `signal` \
          and `command`.",
     )
@@ -123,7 +123,7 @@ pub(super) fn mounts() -> Attribute {
     ])
     .optional()
     .describe(
-        "Folders of the member or [of a NAS](../guides/nas-shares.md) to mount into the workload, by name. Set exactly \
+        "Folders of the member or [of a NAS](../guides/storage.md#mount-a-share-of-a-nas) to mount into the workload, by name. Set exactly \
          one of `source`, `nfs` and `smb` for each. With a `source` in a cluster, also set one of `placement.member`, \
          `stack`, `replicas = \"per-node\"` or the mount's `same_everywhere`.",
     )

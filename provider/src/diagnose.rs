@@ -87,7 +87,7 @@ pub(crate) fn app(doing: &str, name: &str, error: &Error) -> Diagnostic {
         Error::Rollout(RolloutError::RolloutFailed { failure, .. })
             if failure.record.error.contains(WOULD_START_EMPTY) =>
         {
-            format!("App {name} has lost its data")
+            format!("The data of app {name} is missing")
         }
         Error::Rollout(RolloutError::RolloutFailed { failure, .. }) if failure.record.is_reload => {
             format!("The reload of app {name} failed")
@@ -239,11 +239,11 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
         ),
         Error::Rollout(RolloutError::RolloutFailed { failure, .. }) if failure.record.is_reload => format!(
             "The provider has put the previous files back into {}. `homelabctl logs {name}` shows what the program said. \
-             Correct the file or its `reload` and apply again, or undo your change.",
+             Correct the file or its `reload`, or undo your change. Then apply again.",
             failure.candidate
         ),
         Error::Rollout(RolloutError::RolloutFailed { failure, .. }) if failure.record.is_edit => format!(
-            "{} has its previous settings again, and its data has stayed. Correct the change and apply again, or undo it. \
+            "{} has its previous settings again, and its data has stayed. Correct the change or undo it, and apply again. \
              If the change has damaged the data, `homelabctl snapshots {name}` lists the snapshot from before it.",
             failure.candidate
         ),
@@ -261,7 +261,7 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
             Some(serving) => format!(
                 "The provider deleted the new workload. The app is on its previous generation, {serving}, and `homelabctl status` \
                  shows whether that is healthy. Correct the image, the \
-                 workload or the health check and apply again, or undo your change. The next apply looks up the image again. \
+                 workload or the health check, or undo your change. Then apply again. The apply looks up the image again. \
                  Corrected or earlier secrets need a higher `secrets_wo_version`."
             ),
             None => format!(

@@ -25,7 +25,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "a_broken_image_is_rolled_back_and_reported",
         proves: "With a broken image, the apply fails and quotes the candidate's last output, while the old \
-                 generation keeps serving. The next plan is not empty, and restoring the old image converges.",
+                 generation keeps serving, and `ps` shows its image. The next plan is not empty, and restoring the old image converges.",
         group: "rollout",
         needs: &[],
         seconds: 20,
@@ -138,6 +138,15 @@ fn broken_reverts(context: &Context) -> Result<()> {
         "the state has the failed image: {}",
         after["image"]
     );
+    let (homelabctl, endpoint) = (
+        context.programs.homelabctl()?,
+        super::endpoint(observer.socket()),
+    );
+    let list = format!(
+        "{} ps --endpoint {endpoint} --fleet-project validate-revert",
+        homelabctl.display()
+    );
+    workspace.shell(&list)?.says(VERSION_1)?.says_not(BROKEN)?;
     workspace.expect_changes()?;
     workspace.deploy(&hcl(VERSION_1))?;
     let back = expect_serving(&observer, "revert", 2, VERSION_1)?;

@@ -175,7 +175,7 @@ async fn run(args: Power, action: Action, waits: bool) -> Result<String> {
             let left = Box::pin(power::restart_by_agent(&context, app)).await;
             if left.map_err(|error| describe(&error, app, action))? {
                 lines.push(format!(
-                    "The agent restarts app {app}. `homelabctl status {app}` shows the result."
+                    "The agent restarts app {app}. `homelabctl status {app}` says \"as declared\" again once it is healthy."
                 ));
                 with_agent.push(app);
                 continue;

@@ -10,7 +10,7 @@ use super::{Result, interruptible, text};
 
 #[derive(Args)]
 pub(crate) struct DeleteRescue {
-    /// The rescue volumes, as `homelabctl status` names them
+    /// The rescue volumes, as `homelabctl status` names them. The id of a rescue in `homelabctl snapshots` stands for all its volumes
     #[arg(required = true, value_name = "VOLUME")]
     volumes: Vec<String>,
     /// The member of the volumes, if several have one with that name

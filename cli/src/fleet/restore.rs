@@ -107,7 +107,7 @@ pub(super) async fn run(args: Restore) -> Result<String> {
     let mut lines = vec![format!("The {unit} {verb} the data of {point}.")];
     lines.extend(rescue.map(|rescue| {
         format!(
-            "To undo that, run `homelabctl restore {name} {}`.",
+            "To undo that, run `homelabctl restore {name} {0}`. When you are sure, delete the replaced data with `homelabctl delete-rescue {0}`.",
             rescue.id
         )
     }));

@@ -23,7 +23,7 @@ impl Import {
         if !is_wanted {
             writeln!(
                 io::stderr(),
-                "Warning: secrets become variables, because {} is unset. To get them into {FILE}, export it, delete the new .tf files, and convert again.",
+                "Warning: secrets become variables, because {} is unset. To get them into {FILE}, export it, delete the .tf files that this conversion writes, and convert again.",
                 input::PASSPHRASE_VARIABLE
             )?;
         }

@@ -118,7 +118,7 @@ pub struct App {
     pub state: AppState,
     /// The `phase` of the resource.
     pub phase: String,
-    /// The image as the user wrote it.
+    /// The image as the user wrote it. After a rollback, it is the one that runs again.
     pub image: String,
     pub image_digest: Option<String>,
     /// The declared number of replicas.

@@ -71,7 +71,7 @@ pub(super) async fn run(
     }
     let undo = rescue.map(|rescue| {
         format!(
-            "To undo that, run `homelabctl restore {} {}`.",
+            "To undo that, run `homelabctl restore {} {1}`. When you are sure, delete the replaced data with `homelabctl delete-rescue {1}`.",
             unit.argument(),
             rescue.id
         )

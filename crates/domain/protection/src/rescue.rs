@@ -1,16 +1,19 @@
 //! Decides whether a person may delete a rescue volume.
 
+use std::collections::BTreeSet;
+
 use domain_fleet::data::point::PointKind;
 use domain_fleet::observation::{Member, MemberStatus};
 use domain_fleet::store::Fleet;
 use domain_fleet::unit::Unit;
-use domain_fleet::volume_copy::{DATA_OF, ORIGIN, StoredVolume, counter};
+use domain_fleet::volume_copy::{DATA_OF, ORIGIN, Role, StoredVolume, VolumeCopy, counter};
 
 use crate::{disposal, lost};
 
 /// What a person asks to delete.
 #[derive(Debug, Clone, Default)]
 pub struct Request {
+    /// The names of volumes, or the ids of rescues.
     pub names: Vec<String>,
     /// Chooses among volumes with one name.
     pub member: Option<String>,
@@ -52,8 +55,8 @@ impl Inventory<'_> {
     /// Returns the volumes to delete, or the reason for each that must stay.
     pub fn plan(&self, request: &Request) -> Result<Vec<Rescue>, Vec<String>> {
         let (mut rescues, mut refusals) = (Vec::new(), Vec::new());
-        for name in &request.names {
-            let found = self.find(name, request.member.as_deref());
+        for name in request.names.iter().flat_map(|name| self.expand(name)) {
+            let found = self.find(&name, request.member.as_deref());
             match found.and_then(|one| self.check(&one, request.is_forced).map(|()| one)) {
                 Ok(rescue) => rescues.push(rescue),
                 Err(reason) => refusals.push(reason),
@@ -63,6 +66,28 @@ impl Inventory<'_> {
             Ok(rescues)
         } else {
             Err(refusals)
+        }
+    }
+
+    /// Returns the volumes of the rescue with this id, or else the name itself.
+    fn expand(&self, name: &str) -> BTreeSet<String> {
+        let points = self
+            .fleet
+            .data
+            .values()
+            .flat_map(|(_, record)| &record.points);
+        let sets = points
+            .filter(|one| one.kind == PointKind::Rescue && one.id == name)
+            .filter_map(|one| one.set.as_deref());
+        let prefixes = Vec::from_iter(sets.map(|set| VolumeCopy::prefix(Role::Rescue, set)));
+        let names = self.volumes.iter().map(|one| one.name.clone());
+        let found = BTreeSet::from_iter(
+            names.filter(|one| prefixes.iter().any(|prefix| one.starts_with(prefix))),
+        );
+        if found.is_empty() {
+            [name.to_owned()].into()
+        } else {
+            found
         }
     }
 
@@ -244,6 +269,32 @@ mod tests {
             );
             assert_eq!(refusal(&fleet(), &volumes, true), "");
         }
+    }
+
+    #[test]
+    fn the_id_of_a_rescue_stands_for_its_volumes_and_no_others() {
+        let named = |name: &str| StoredVolume {
+            name: name.to_owned(),
+            ..rescue("m1")
+        };
+        let volumes = &[
+            rescue("m1"),
+            named("homelab.rescue.7.1"),
+            named("homelab.rescue.77.0"),
+            live("m2"),
+        ];
+        let inventory = Inventory {
+            fleet: &fleet(),
+            members: &[],
+            volumes,
+        };
+        let request = Request {
+            names: vec!["7".to_owned()],
+            ..Request::default()
+        };
+        let planned = inventory.plan(&request).expect("two volumes");
+        let names = Vec::from_iter(planned.into_iter().map(|one| one.volume.name));
+        assert_eq!(names, [NAME, "homelab.rescue.7.1"]);
     }
 
     #[test]

@@ -71,7 +71,7 @@ impl<'a> App<'a> {
                 .copied()
                 .unwrap_or(0),
         };
-        let image = self.image();
+        let (running, image) = (self.running_spec(), self.image());
         model::App {
             name: spec.name.clone(),
             r#type: spec.r#type.name().to_owned(),
@@ -79,11 +79,11 @@ impl<'a> App<'a> {
             state,
             phase: phase.as_str().to_owned(),
             image: image.to_owned(),
-            image_digest: spec
+            image_digest: running
                 .image
                 .digest
                 .clone()
-                .filter(|_| image == spec.image.reference.as_str()),
+                .filter(|_| image == running.image.reference.as_str()),
             replicas: self.seen.places(spec.replicas).count(),
             healthy_replicas,
             workloads: self.seen.workloads.iter().map(workload).collect(),
@@ -91,12 +91,28 @@ impl<'a> App<'a> {
         }
     }
 
+    /// Returns the last good spec if the declared one has failed, and no workload has it.
+    fn running_spec(&self) -> &AppSpec {
+        let is_rolled_back = matches!(self.record.progress(), store::Progress::Failed(_))
+            && self
+                .seen
+                .workloads
+                .iter()
+                .all(|one| one.spec != self.spec.hash());
+        self.record
+            .last_good()
+            .filter(|_| is_rolled_back)
+            .unwrap_or(self.spec)
+    }
+
     /// A kept root disk has the image of its creation, whatever the app declares now.
     fn image(&self) -> &str {
         let mut workloads = self.seen.workloads.iter();
         let kept =
             workloads.find(|one| self.seen.kept.contains_key(&one.name) && !one.image.is_empty());
-        kept.map_or(self.spec.image.reference.as_str(), |one| &one.image)
+        kept.map_or(self.running_spec().image.reference.as_str(), |one| {
+            &one.image
+        })
     }
 
     /// Returns the running rollout or destroy.

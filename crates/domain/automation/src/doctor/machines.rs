@@ -93,7 +93,7 @@ pub(super) fn check(seen: &Observation, facts: &Facts, report: &mut Report) {
     if !unsaved.is_empty() {
         report.problems.push(Finding::new(
             format!("The recovery keys of {} are not saved", unsaved.join(", ")),
-            "After a firmware reset or with a new board, only these keys open the disk. Run `homelabctl recovery-keys`.",
+            "After a firmware reset or with a new board, only these keys open the disk. Run `homelabctl recovery-keys`. It encrypts them with a key of age, as \"Recovery keys\" in the guide \"Install IncusOS\" shows.",
         ));
     }
 }

@@ -114,8 +114,16 @@ impl Event {
     pub fn because(self, reason: &str) -> Self {
         let line = reason.lines().next().unwrap_or_default();
         let line = line.trim_end_matches("; its last output:");
+        let reason = if line.chars().count() > MAX_REASON_LENGTH {
+            line.chars()
+                .take(MAX_REASON_LENGTH - 1)
+                .chain(['…'])
+                .collect()
+        } else {
+            line.to_owned()
+        };
         Self {
-            reason: Some(line.chars().take(MAX_REASON_LENGTH).collect()),
+            reason: Some(reason),
             ..self
         }
     }

@@ -94,10 +94,14 @@ fn all_problems_of_a_share_are_reported_at_once() {
         "backup.nfs.export",
         "not a folder",
         "no password",
-        "\"NAS\" is missing",
+        "`password_secret` names no secret",
     ] {
         assert!(issues.contains(text), "{text} is not in {issues}");
     }
+    assert!(
+        !issues.contains("\"NAS\""),
+        "that may be the password: {issues}"
+    );
 }
 
 #[test]

@@ -283,8 +283,9 @@ fn build_program(build: Build, name: &str) -> Result<PathBuf> {
     let packages = [PROVIDER, HOMELABCTL, AGENT, DEVICE]
         .map(|name| ["--package", name])
         .concat();
-    cargo_build(&[&["--profile", "local"][..], &packages].concat())
-        .context("building the programs")?;
+    let mut build = cargo_command(&[&["--profile", "local"][..], &packages].concat());
+    let wrapper = repository().join("packaging/static-agent");
+    run(build.env("RUSTC_WORKSPACE_WRAPPER", wrapper)).context("building the programs")?;
     Ok(target().join("local").join(name))
 }
 
@@ -314,10 +315,15 @@ fn build_debug(program: &str, more: &[&str]) -> Result<PathBuf> {
 }
 
 fn cargo_build(arguments: &[&str]) -> Result<()> {
+    run(&mut cargo_command(arguments)).map(drop)
+}
+
+fn cargo_command(arguments: &[&str]) -> Command {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut build = Command::new(cargo);
     build.args(["build", "--quiet"]).args(arguments);
-    run(build.current_dir(repository())).map(drop)
+    build.current_dir(repository());
+    build
 }
 
 /// Returns the path at which `acceptance/prerequisites` installs Docker Compose.

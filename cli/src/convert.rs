@@ -8,7 +8,7 @@ mod summary;
 
 use std::error::Error;
 use std::io::{self, Write as _};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ use crate::secret::Import;
 #[derive(Args)]
 pub(crate) struct Convert {
     /// Compose files, folders of Compose projects, or the folder of a fleet repository. A file overrides the one before
-    /// it, unless it is the `compose.yaml` of another folder. `-` reads a file of the working folder from stdin
+    /// it, unless it is the `compose.yaml` of another folder. `-` reads stdin, with the name, `.env` and relative paths of the working folder
     #[arg(required_unless_present = "files", value_name = "PATH")]
     paths: Vec<PathBuf>,
     /// Accepted for the habit of `docker compose -f`. These files come before the other paths
@@ -75,6 +75,9 @@ type Outcome = Result<ExitCode, Box<dyn Error>>;
 
 pub(crate) fn run(arguments: Convert) -> Outcome {
     let paths = [&arguments.files[..], &arguments.paths].concat();
+    for note in arguments.notes(&paths) {
+        writeln!(io::stderr(), "Note: {note}\n")?;
+    }
     match compose::discover(&paths, arguments.name.is_some()) {
         Err(errors) => refuse(&errors, &arguments),
         Ok(Input::Fleet(folder)) if arguments.has_compose_options() => Err(format!(
@@ -107,6 +110,26 @@ pub(crate) fn run(arguments: Convert) -> Outcome {
 }
 
 impl Convert {
+    /// Says where the result differs from what a user in the folder of a project may expect.
+    fn notes(&self, paths: &[PathBuf]) -> Vec<&'static str> {
+        let is_piped = paths.iter().any(|path| path.as_os_str() == "-");
+        let notes = [
+            (
+                is_piped,
+                "The input takes its name, `.env` and relative paths from this folder. If it belongs to another one, run the command there, and name your project with --out.",
+            ),
+            (
+                self.out.is_none(),
+                "Without `--out .`, the result ignores this project, with its secrets file, its backups and its cluster.",
+            ),
+        ];
+        let in_project = project::exists(Path::new("."));
+        notes
+            .into_iter()
+            .filter_map(|(applies, note)| (applies && in_project).then_some(note))
+            .collect()
+    }
+
     fn has_compose_options(&self) -> bool {
         let names = [
             &self.profiles,

@@ -123,5 +123,11 @@ pub(super) fn convert(context: &Context) -> Result<()> {
         json["report"][0]["severity"] == "error" && json["report"][0]["line"] == 1,
         "{json}"
     );
-    Ok(())
+    workspace
+        .shell("$CTL convert - <compose.yaml")?
+        .says_not("Note:")?;
+    workspace
+        .shell("echo {} >homelab.json; $CTL convert - <compose.yaml")?
+        .says_all(&["relative paths from this folder", "Without `--out .`"])
+        .map(drop)
 }

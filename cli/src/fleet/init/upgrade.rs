@@ -27,12 +27,13 @@ pub(super) fn run(project: &Path, named: &[Module]) -> Result<String> {
     for module in present.filter(|module| named.is_empty() || named.contains(module)) {
         let (name, files) = module.files();
         let folder = project.join(name);
-        let is_current = |(file, text): &(&str, &str)| {
+        let differs = |(file, text): &&(&str, &str)| {
             // git may have changed the line endings.
-            fs::read_to_string(folder.join(file))
+            !fs::read_to_string(folder.join(file))
                 .is_ok_and(|stored| stored.lines().eq(text.lines()))
         };
-        if files.iter().all(is_current) {
+        let changed = Vec::from_iter(files.iter().filter(differs).map(|(file, _)| *file));
+        if changed.is_empty() {
             lines.push(format!("{name} is up to date."));
             continue;
         }
@@ -42,7 +43,7 @@ pub(super) fn run(project: &Path, named: &[Module]) -> Result<String> {
                 .map_err(|error| format!("can't replace {name}: {error}"))?
             {
                 Some(old) => format!(
-                    "Upgraded {name}. Copy your own changes from {}, and then delete that folder.",
+                    "Upgraded {name}, which differed from this release in {}. Copy your own changes from {}, and then delete that folder.", changed.join(", "),
                     old.display()
                 ),
                 None => format!("Upgraded {name}."),
@@ -112,7 +113,8 @@ mod tests {
         );
 
         fs::write(path("proxy/main.tf"), "second").expect("a file");
-        run(project.path(), &[]).expect("an upgrade");
+        let printed = run(project.path(), &[]).expect("an upgrade");
+        assert!(printed.contains("in main.tf. Copy"), "{printed}");
         let kept = ["proxy.old/gone.tf", "proxy.old2/main.tf"]
             .map(|name| fs::read_to_string(path(name)).expect("a file"));
         assert_eq!(kept, ["first", "second"]);

@@ -85,6 +85,8 @@ fn run(context: &Context) -> Result<()> {
             .failed()?
             .says(&fingerprint[..12])?;
     }
+    // A clone without the file reaches the cluster that init has found.
+    workspace.shell("rm homelab.json; tofu plan")?.succeeded()?;
     workspace.write("homelab.json", &pinned)?;
 
     for (command, printed) in [

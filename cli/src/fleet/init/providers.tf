@@ -1,6 +1,10 @@
-# homelab.json has the connection, for OpenTofu and for homelabctl.
+# homelab.json has the connection, for OpenTofu and for homelabctl. Change it there.
 locals {
-  homelab = jsondecode(trimprefix(file("${path.module}/homelab.json"), "\ufeff"))
+  homelab_file = "${path.module}/homelab.json"
+  homelab      = jsondecode(fileexists(local.homelab_file) ? trimprefix(file(local.homelab_file), "\ufeff") : local.homelab_fallback)
+
+  # Only a clone without that file uses this connection, which `homelabctl init` has found.
+  homelab_fallback = "{}"
 }
 
 # With `strict`, an apply refuses to lose a volume or to ignore a misspelled setting.

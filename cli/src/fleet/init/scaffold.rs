@@ -49,7 +49,7 @@ impl Scaffold {
         let config = serde_json::to_string_pretty(&target.config)? + "\n";
         for (name, purpose, text, obstacle) in [
             ("versions.tf", "the source of the provider", include_str!("versions.tf"), has(&["required_providers"]).then_some("you have `required_providers`. It needs `homelab = { source = \"homelab-ops/homelab\" }`")),
-            ("providers.tf", "the provider block, which reads homelab.json", &provider(&target.config), has(&["provider", "homelab"]).then_some("you have a provider block. Add `strict = true` to it, and check that homelab.json names the same cluster")),
+            ("providers.tf", "the provider block, which reads homelab.json", &provider(&target.config)?, has(&["provider", "homelab"]).then_some("you have a provider block. Add `strict = true` to it, and check that homelab.json names the same cluster")),
             ("agent.tf", "the agent, with its status page on port 9440", &agent(target), no_agent),
             (ENCRYPTION_FILE, "the encryption of the state", include_str!("encryption.tf"), declared(has(&["encryption"])).or(plain_state)),
             ("backup_settings.tf", "the backups of converted apps, which are still off", include_str!("backup_settings.tf"), declared(has_backup)),
@@ -107,14 +107,10 @@ fn existing_blocks() -> io::Result<Vec<Block>> {
     Ok(blocks.flat_map(open).collect())
 }
 
-/// The block reads the project's file, so the connection stands in one place.
-fn provider(config: &ClusterConfig) -> String {
-    let pinned = config.server_fingerprints.iter().map(|fingerprint| {
-        format!(
-            "\n# The server had this certificate when the project was created. Compare it with `incus info` on a member:\n# {fingerprint}\n"
-        )
-    });
-    include_str!("providers.tf").to_owned() + &String::from_iter(pinned)
+/// The block reads the project's file. It also has a fallback, because a commit of only the `.tf` files must work in a clone.
+fn provider(config: &ClusterConfig) -> serde_json::Result<String> {
+    let fallback = quote(&serde_json::to_string(config)?);
+    Ok(include_str!("providers.tf").replace("\"{}\"", &fallback))
 }
 
 fn agent(target: &Target) -> String {

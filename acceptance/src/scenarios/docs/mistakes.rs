@@ -94,9 +94,10 @@ const CASES: &[[&str; 4]] = &[
 pub(super) fn run(context: &Context) -> Result<()> {
     let workspace = context.workspace("docs-mistakes")?;
     for [kind, attributes, severity, part] in CASES {
+        let replicas = if *kind == "app" { "replicas = 1" } else { "" };
         workspace.main(&format!(
             "provider \"homelab\" {{ strict = true }}\n\
-             resource \"homelab_{kind}\" \"a\" {{\nname = \"a\"\nimage = {{ reference = \"nginx:1\" }}\n{attributes}\n}}\n"
+             resource \"homelab_{kind}\" \"a\" {{\nname = \"a\"\nimage = {{ reference = \"nginx:1\" }}\n{replicas}\n{attributes}\n}}\n"
         ))?;
         let run = workspace.run(&["validate", "-json"])?;
         let json = &run.output[run.output.find('{').context("no JSON")?..];

@@ -88,7 +88,7 @@ pub(super) fn convert(context: &Context) -> Result<()> {
             .output)
     };
     let expected = convert("compose.yaml")?;
-    ensure!(expected.contains("nginx:1.27"), "{expected}");
+    ensure!(expected.contains("default = \"1.27\""), "{expected}");
     for line in [
         "-f compose.yaml",
         "-f=compose.yaml",

@@ -115,6 +115,11 @@ impl Operation {
         .contains(&self.description.as_str())
     }
 
+    /// Whether the operation runs a command or shows the console. It can last for ever, and doesn't lock its instance.
+    pub fn is_session(&self) -> bool {
+        ["Executing command", "Showing console"].contains(&self.description.as_str())
+    }
+
     /// Returns what the operation does to its instance, if that is a step of a rollout.
     pub fn instance_verb(&self) -> Option<&'static str> {
         match self.description.as_str() {

@@ -367,7 +367,7 @@ async fn more_addresses(
     known
 }
 
-/// Returns the app's instances on which an Incus operation is running. Such an instance may still be unusable: during a
+/// Returns the app's instances that an Incus operation is changing. Such an instance may still be unusable: during a
 /// create, Incus lists it only after the image download, and rejects requests for it until the image is unpacked.
 pub(crate) async fn busy_instances(
     cluster: &Cluster,
@@ -385,7 +385,7 @@ pub(crate) async fn busy_instances(
     let operations = cluster.reads.operations.read(list).await?;
     let running = operations
         .iter()
-        .filter(|operation| operation.progress() == Progress::Running);
+        .filter(|operation| operation.progress() == Progress::Running && !operation.is_session());
     let named = running.flat_map(operation::Operation::instances);
     let is_ours = |name: &&str| work.by_name(name).is_some() || removal::may_be_workload(app, name);
     Ok(named.filter(is_ours).map(str::to_owned).collect())

@@ -1,6 +1,7 @@
 //! Tests of the checks after a rollout. A frozen workload fails every kind of check.
 
 use domain_spec::app::{OnFailure, Replicas};
+use incus::instance::{self, Command};
 use tokio::time::{Instant, sleep};
 
 use crate::site::{Site, seconds, spec};
@@ -66,6 +67,21 @@ async fn restarts_have_growing_pauses_and_wait_for_the_end_of_a_hold() {
     assert!(waits.is_sorted_by(|one, next| one < next), "{waits:?}");
     site.expect_reported("restarted workload web-g0 5 times")
         .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_command_that_hangs_does_not_delay_a_restart() {
+    let site = Site::with(&[]).await;
+    deploy_with_restart(&site, "web", 1).await;
+    let command = Command {
+        command: vec!["hang".to_owned()],
+        ..Command::default()
+    };
+    let exec = instance::exec(&site.cluster.project, "web-g0", &command);
+    site.cluster.client.send(exec).await.expect("an operation");
+    site.power("web-g0", "freeze").await;
+    site.changes();
+    assert_eq!(next_restart(&site).await, "web-g0");
 }
 
 #[tokio::test(start_paused = true)]

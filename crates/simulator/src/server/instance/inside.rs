@@ -1,6 +1,6 @@
 //! Endpoints for exec, command output, the console, logs and files. Commands are faked: `false` fails, `echo` prints
-//! its arguments, names that start with `missing` are not found, `restic` is simulated, and all others succeed. The
-//! only files are those written through the API, plus a heartbeat file while the instance runs.
+//! its arguments, `hang` never ends, names that start with `missing` are not found, `restic` is simulated, and all others
+//! succeed. The only files are those written through the API, plus a heartbeat file while the instance runs.
 
 use std::sync::Arc;
 
@@ -69,6 +69,7 @@ async fn run(incus: &Incus, of: &Key, command: &[String]) -> Exit {
     match command.first().map(String::as_str) {
         Some("echo") => Exit::success(format!("{}\n", command[1..].join(" "))),
         Some("false") => Exit::failure(1, ""),
+        Some("hang") => std::future::pending().await,
         Some("restic") => restic::run(incus, of, &command[1..])
             .await
             .map_or_else(|failure| failure, Exit::success),

@@ -46,10 +46,7 @@ impl Location {
 
 impl fmt::Display for Location {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(match &*self.file {
-            "-" => "stdin",
-            path => path,
-        })?;
+        formatter.write_str(&self.file)?;
         self.line
             .map_or(Ok(()), |line| write!(formatter, ":{line}"))
     }

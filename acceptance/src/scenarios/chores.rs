@@ -1,6 +1,7 @@
 //! Tests the daily chores with shell commands, as a user types them.
 
 mod copy;
+mod exec;
 mod first_start;
 mod guide;
 mod habits;
@@ -34,6 +35,15 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 60,
         tier: Tier::Scenarios,
         run: habits::run,
+    },
+    Scenario {
+        name: "exec_explains_a_workload_that_has_just_stopped",
+        proves: "If a workload stops before its command starts, `exec` names the workload and the next step.",
+        group: "chores",
+        needs: &[],
+        seconds: 20,
+        tier: Tier::Scenarios,
+        run: exec::run,
     },
     Scenario {
         name: "convert_reads_stdin_and_prints_json",

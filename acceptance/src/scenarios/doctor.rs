@@ -120,6 +120,7 @@ fn faults(context: &Context) -> Result<()> {
             "The trusted certificate \"operator\" expires within",
             "The certificate of the server has expired",
             "The data of app db has no backup",
+            "`backup_secrets`",
         ])?;
     ensure!(
         found.code == Some(2) && proxy.mutations().is_empty(),

@@ -76,7 +76,10 @@ fn run(context: &Context) -> Result<()> {
     let pinned = read("homelab.json");
     ensure!(pinned.contains(&fingerprint), "the server is not pinned");
     workspace.write("cluster.tf", "data \"homelab_cluster\" \"this\" {}\n")?;
-    workspace.shell("tofu plan")?.succeeded()?;
+    workspace
+        .shell("tofu plan")?
+        .succeeded()?
+        .says_not("homelab.json is missing")?;
     let other = "ab".repeat(32);
     workspace.write("homelab.json", &pinned.replace(&fingerprint, &other))?;
     for command in ["tofu plan", "$CTL status"] {
@@ -86,7 +89,10 @@ fn run(context: &Context) -> Result<()> {
             .says(&fingerprint[..12])?;
     }
     // A clone without the file reaches the cluster that init has found.
-    workspace.shell("rm homelab.json; tofu plan")?.succeeded()?;
+    workspace
+        .shell("rm homelab.json; tofu plan")?
+        .succeeded()?
+        .says("homelab.json is missing")?;
     workspace.write("homelab.json", &pinned)?;
 
     for (command, printed) in [

@@ -101,6 +101,16 @@ pub(super) async fn run(exec: Exec) -> Result<ExitCode> {
     };
     let written = [stdout_thread, stderr_thread].map(|thread| thread.join().unwrap_or(Ok(true)));
     drop(raw_mode);
+    // The error of Incus depends on the moment of the stop, and can have other causes.
+    if code.as_ref().is_err_and(|error| !error.is_unreachable())
+        && replica::has_stopped(&cluster, &workload.name).await
+    {
+        let (name, app) = (&workload.name, &exec.selection.app);
+        return Err(format!(
+            "workload {name} has just stopped. `homelabctl status {app}` says why"
+        )
+        .into());
+    }
     let code = code.map_err(|error| replica::explain(error, &workload.name))?;
     let code = u8::try_from(code).unwrap_or(u8::MAX);
     let mut has_printed = false;

@@ -57,6 +57,12 @@ pub(super) async fn what_if(args: WhatIf) -> Result<String> {
         .all(&[], &Usage::default())
         .await;
     let shortages = forecast::memory_shortages(&usage, &outlook);
+    let unprotected = domain_protection::recovery::units_with_copy_on(&view, &outlook, member);
+    let lost_standbys = Vec::from_iter(unprotected.iter().map(|unit| {
+        format!(
+            "The only copy of {unit} is on {member}, so it can't fail over while {member} is down."
+        )
+    }));
     let stopped = |app: &str, fate: &Fate| match fate {
         Fate::Restarts(_) | Fate::RestartsWhenFenced(_) | Fate::FailsOver { .. }
             if view.fleet.app(app).stopped().is_some() =>
@@ -73,6 +79,7 @@ pub(super) async fn what_if(args: WhatIf) -> Result<String> {
             "member": member,
             "keeps_quorum": outlook.keeps_quorum,
             "next_step": next_step, "data": ages, "memory_shortages": shortages,
+            "lost_standbys": lost_standbys,
             "workloads": Vec::from_iter(workloads),
         }))?);
     }
@@ -92,6 +99,7 @@ pub(super) async fn what_if(args: WhatIf) -> Result<String> {
             .into_iter()
             .chain(fates)
             .chain(shortages)
+            .chain(lost_standbys)
             .chain(ages)
             .chain(next_step),
     ))

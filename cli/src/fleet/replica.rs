@@ -113,6 +113,15 @@ pub(super) async fn thawed(cluster: &Cluster, name: &str) -> Result<Instance> {
     }
 }
 
+/// Whether Incus says that the instance is stopped or deleted.
+pub(super) async fn has_stopped(cluster: &Cluster, name: &str) -> bool {
+    let request = instance::get(&cluster.project, name);
+    match cluster.client.send(request).await {
+        Ok(instance) => ["Stopped", "Stopping"].contains(&instance.status.as_str()),
+        Err(error) => error.is_not_found(),
+    }
+}
+
 /// Converts the error of a request that reaches into `workload`.
 pub(super) fn explain(error: incus::Error, workload: &str) -> Box<dyn Error> {
     if !error.is_guest_silent() {

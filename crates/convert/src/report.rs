@@ -46,7 +46,10 @@ impl Location {
 
 impl fmt::Display for Location {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(&self.file)?;
+        formatter.write_str(match &*self.file {
+            "-" => "stdin",
+            path => path,
+        })?;
         self.line
             .map_or(Ok(()), |line| write!(formatter, ":{line}"))
     }

@@ -124,6 +124,9 @@ pub(super) fn convert(context: &Context) -> Result<()> {
         "{json}"
     );
     workspace
+        .shell("echo 'services: 1' | $CTL convert -")?
+        .says("stdin:1: ")?;
+    workspace
         .shell("$CTL convert - <compose.yaml")?
         .says_not("Note:")?;
     workspace

@@ -82,6 +82,11 @@ pub(super) fn lose_home(db: &Database, text: &str, limit: Duration) -> Result<BT
             said.contains(&format!("restarts on {STANDBY} from a copy that is")),
             "{said}"
         );
+        let said = ctl(db, &format!("what-if {STANDBY}"))?;
+        ensure!(
+            said.contains(&format!("The only copy of app db is on {STANDBY}")),
+            "{said}"
+        );
         thread::sleep(Duration::from_secs(1));
         cut_power(db, HOME)
     })?;

@@ -7,6 +7,13 @@ locals {
   homelab_fallback = "{}"
 }
 
+check "homelab_file" {
+  assert {
+    condition     = fileexists(local.homelab_file)
+    error_message = "homelab.json is missing, so the provider uses the connection in providers.tf, which may be outdated. Restore the file, and commit it."
+  }
+}
+
 # With `strict`, an apply refuses to lose a volume or to ignore a misspelled setting.
 provider "homelab" {
   remote              = lookup(local.homelab, "remote", null)

@@ -10,7 +10,10 @@ use std::collections::BTreeSet;
 
 use domain_fleet::observation::Workload;
 use domain_fleet::store::fence::FenceRecord;
+use domain_fleet::unit::Unit;
 use domain_fleet::view::FleetView;
+
+use crate::failover;
 
 pub use outlook::{Fate, Outlook};
 
@@ -54,6 +57,19 @@ pub fn endpoints(fleet: &domain_fleet::store::Fleet, member: &str) -> Vec<std::n
 /// Returns the apps that can restart on another member only once `member` is fenced.
 pub fn waiting_apps(view: &FleetView<'_>, member: &str) -> Vec<String> {
     apps_with(&Outlook::of(view, member), Fate::needs_confirmation)
+}
+
+/// Returns the units that run on another member, and whose copy is on `member`. They can't fail over while it is down.
+pub fn units_with_copy_on(view: &FleetView<'_>, outlook: &Outlook, member: &str) -> BTreeSet<Unit> {
+    let units = outlook.workloads.iter().filter_map(|(app, _, fate)| {
+        let Fate::Stays(home) = fate else {
+            return None;
+        };
+        let unit = view.fleet.unit_of(app);
+        view.fleet.standby(&unit)?;
+        (failover::newest_copy(view.fleet, &unit, home)?.member == member).then_some(unit)
+    });
+    units.collect()
 }
 
 fn apps_with(outlook: &Outlook, matches: fn(&Fate) -> bool) -> Vec<String> {

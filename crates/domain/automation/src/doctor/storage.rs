@@ -59,7 +59,7 @@ fn check_backup(fleet: &Fleet, unit: &Unit, report: &mut Report) {
     } else if fleet.backup(unit).is_none() {
         report.problems.push(Finding::new(
             summary,
-            "Set `backup` in its resource or module. See the guide \"Backups and restores\".",
+            "Set `backup` in its resource, or `backup` and `backup_secrets` in its module. The guide \"Backups and restores\" has the lines.",
         ));
     } else if fleet.agent().is_none() {
         report.problems.push(Finding::new(summary, "Only the agent makes backups. Add a `homelab_app` with `type = \"agent\"` and `replicas = \"per-node\"`."));

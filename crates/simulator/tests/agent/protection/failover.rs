@@ -2,7 +2,7 @@
 
 use domain_fleet::data::point::PointKind;
 use domain_fleet::unit::Unit;
-use domain_protection::recovery::Outlook;
+use domain_protection::recovery::{Outlook, units_with_copy_on};
 use domain_spec::app::AppType::{GenericExclusive, GenericStateless};
 use domain_spec::app::{AppSpec, Placement};
 use domain_workloads::power::Action;
@@ -246,6 +246,21 @@ async fn what_if_names_the_age_of_the_copy_or_why_there_is_no_failover() {
         "{}",
         fate().await
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_if_names_the_apps_that_lose_their_standby() {
+    let site = with_copy(Driver::Zfs).await;
+    let look = snapshot::read(&site.cluster).await.expect("a look");
+    let view = look.view("default");
+    let units = ["m1", "m2", "m3"].map(|member| {
+        Vec::from_iter(units_with_copy_on(
+            &view,
+            &Outlook::of(&view, member),
+            member,
+        ))
+    });
+    assert_eq!(units, [vec![], vec![db()], vec![]]);
 }
 
 #[tokio::test(start_paused = true)]

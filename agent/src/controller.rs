@@ -10,13 +10,13 @@ use std::time::Duration;
 
 use domain_automation::agent::delays::Pause;
 use domain_automation::agent::role::Role;
-use domain_automation::agent::{Agent, READ_TIMEOUT, UnreliableRead};
+use domain_automation::agent::{Agent, READ_TIMEOUT, SLOW_READ, UnreliableRead};
 use domain_fleet::observation::network::Network;
 use reconcile::agent;
 use reconcile::cluster::Cluster;
 use reconcile::observe::snapshot::{self, Snapshot};
 use reconcile::store::lead;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep};
 
 use crate::Config;
 use crate::address::Addresses;
@@ -62,6 +62,8 @@ struct Controller<'a> {
     /// This agent's member; `None` on a standalone server.
     member: Option<String>,
     is_acting: bool,
+    /// The number of slow reads in a row.
+    slow_reads: u32,
     /// The network forwards of the last pass. `None` if an event has reported a change since.
     network: Option<Arc<Network>>,
 }
@@ -92,18 +94,19 @@ pub(crate) async fn run(
         prefix: config.instance.clone(),
         member: None,
         is_acting: false,
+        slow_reads: 0,
         network: None,
         config,
     };
     let (mut failures, mut has_connected) = (0_u32, false);
     loop {
         let pause = match this.pass().await {
-            Ok(wait) => {
+            Ok(pause) => {
                 if core::mem::take(&mut failures) > 0 && has_connected {
                     tracing::info!("the cluster answers again");
                 }
                 has_connected = true;
-                Pause::up_to(wait)
+                pause
             }
             Err(error) => {
                 failures = failures.saturating_add(1);
@@ -116,15 +119,17 @@ pub(crate) async fn run(
                 } else if failures == 1 {
                     tracing::info!("waiting for Incus: {error}");
                 }
-                this.agent.reset_timers();
                 this.network = None;
                 this.addresses.on_read_failure();
                 this.reporter.on_failure(&error.to_string());
                 // Build a new client, because the certificate or version of Incus may have changed.
                 this.cluster = this.config.cluster();
-                match error {
-                    Error::UnreliableRead(UnreliableRead::Slow) => Pause::after_slow_read(failures),
-                    _ => Pause::after_failure(failures),
+                if matches!(error, Error::UnreliableRead(UnreliableRead::TimedOut)) {
+                    this.agent.skip_read(this.started_at.elapsed());
+                    Pause::after_slow_read(failures)
+                } else {
+                    this.agent.reset_timers();
+                    Pause::after_failure(failures)
                 }
             }
         };
@@ -133,13 +138,26 @@ pub(crate) async fn run(
 }
 
 impl Controller<'_> {
-    /// Runs one pass. Returns the longest time to wait before the next one.
-    async fn pass(&mut self) -> Result<Duration, Error> {
+    /// Runs one pass. Returns the pause before the next one.
+    async fn pass(&mut self) -> Result<Pause, Error> {
         let (cluster, read_start) = (&self.cluster, Instant::now());
-        let snapshot = timeout(READ_TIMEOUT, self.read_snapshot())
-            .await
-            .map_err(|_| UnreliableRead::Slow)??;
+        let snapshot = tokio::select! {
+            biased;
+            snapshot = self.read_snapshot() => snapshot?,
+            () = self.until_read_timeout() => return Err(UnreliableRead::TimedOut.into()),
+        };
         let took = read_start.elapsed();
+        self.slow_reads = if took < SLOW_READ {
+            0
+        } else {
+            self.slow_reads.saturating_add(1)
+        };
+        if self.slow_reads.is_power_of_two() {
+            let (count, seconds) = (self.slow_reads, took.as_secs());
+            tracing::warn!(
+                "the API of this member is blocked or slow: a read took {seconds} s ({count} in a row)"
+            );
+        }
         let view = snapshot.view(&cluster.project);
         self.agent.hearing = self.network_leases.hearing();
         let pass = self.agent.pass(&view, took, self.started_at.elapsed())?;
@@ -186,11 +204,24 @@ impl Controller<'_> {
                     Err(error) if error.is_overtaken() => {}
                     Err(error) => return Err(error.into()),
                 }
-                return Ok(DEBOUNCE);
+                return Ok(Pause::after_pass(took, DEBOUNCE, 0));
             }
         }
         self.tasks.clean_up(cluster, &pass.own).await;
-        Ok(pass.wait.min(refresh))
+        Ok(Pause::after_pass(
+            took,
+            pass.wait.min(refresh),
+            self.slow_reads,
+        ))
+    }
+
+    /// Completes when a read has timed out. Meanwhile, an agent that can read may claim the addresses of this one.
+    async fn until_read_timeout(&self) {
+        let began = Instant::now();
+        while began.elapsed() < READ_TIMEOUT {
+            sleep(SLOW_READ).await;
+            self.addresses.on_read_failure();
+        }
     }
 
     /// Reads the fleet. A standby agent needs the network forwards only for its checks, and so reads them only after a

@@ -40,7 +40,11 @@ pub(crate) enum AgentEvent {
         member: String,
     },
     Deleted(String),
-    /// An instance on `member` was changed, frozen or unfrozen.
+    /// An instance on `member` was frozen or unfrozen.
+    Frozen {
+        member: String,
+    },
+    /// An instance on `member` was changed.
     Updated {
         instance: String,
         member: String,
@@ -49,12 +53,14 @@ pub(crate) enum AgentEvent {
     Published(String),
     /// Another declaration or a hold has changed, or an instance was renamed, restored or migrated.
     Changed,
-    /// The record of a unit's copies and backups has changed.
-    Data,
+    /// The record of a unit's copies and backups has changed. This is the unit's key.
+    Data(String),
     /// A cluster member has changed, or the lead record, which names the acting agent, has changed.
     Role,
-    /// A network forward has changed, or a network was created.
-    Network,
+    /// A network forward has changed.
+    Forward,
+    /// A network was created, changed or deleted.
+    NetworkChanged,
     /// Events may have been lost, or the server has become a cluster.
     Gap,
 }
@@ -137,7 +143,8 @@ fn classify(event: &Event, settings: &Settings) -> Option<AgentEvent> {
                 member,
             },
             "deleted" => AgentEvent::Deleted(name),
-            "updated" | "paused" | "resumed" => AgentEvent::Updated {
+            "paused" | "resumed" => AgentEvent::Frozen { member },
+            "updated" => AgentEvent::Updated {
                 instance: name,
                 member,
             },
@@ -147,7 +154,7 @@ fn classify(event: &Event, settings: &Settings) -> Option<AgentEvent> {
         ("profile", action) if event.project == settings.fleet_project => {
             match (action, RevisionName::parse(&name).map(|name| name.kind)) {
                 ("created", Some(Kind::Lead)) => AgentEvent::Role,
-                ("created", Some(Kind::Data)) => AgentEvent::Data,
+                ("created", Some(Kind::Data)) => AgentEvent::Data(RevisionName::parse(&name)?.name),
                 ("created", Some(Kind::App)) => {
                     AgentEvent::Published(RevisionName::parse(&name)?.name)
                 }
@@ -173,9 +180,8 @@ fn classify(event: &Event, settings: &Settings) -> Option<AgentEvent> {
                 _ => Hold::subject_of(&name).map(|_| AgentEvent::Changed)?,
             }
         }
-        ("network", action) if action.starts_with("forward-") || action == "created" => {
-            AgentEvent::Network
-        }
+        ("network", action) if action.starts_with("forward-") => AgentEvent::Forward,
+        ("network", "created" | "updated" | "renamed" | "deleted") => AgentEvent::NetworkChanged,
         ("cluster", "enabled") => AgentEvent::Gap,
         ("cluster", action) if action.starts_with("member-") => AgentEvent::Role,
         _ => return None,

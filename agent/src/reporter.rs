@@ -44,6 +44,7 @@ pub(crate) struct Reporter {
     page: Page,
     notifier: Notifier,
     usage: Sampler,
+    is_recovering: watch::Sender<bool>,
     /// The cluster whose volumes and certificates are needed.
     wants_volumes: watch::Sender<Option<Cluster>>,
     volumes: watch::Receiver<VolumeFindings>,
@@ -65,7 +66,8 @@ impl Reporter {
         let mut task = JoinSet::new();
         let (trusted, certificates) = watch::channel(Vec::new());
         task.spawn(read_certificates(wanted.clone(), trusted));
-        task.spawn(read_volumes(wanted, found));
+        let is_recovering = watch::Sender::new(false);
+        task.spawn(read_volumes(wanted, is_recovering.subscribe(), found));
         let status = AgentStatus {
             agent: config.instance.clone(),
             version: VERSION.to_owned(),
@@ -74,7 +76,8 @@ impl Reporter {
         Self {
             status,
             page: Page::start(health),
-            usage: Sampler::start(),
+            usage: Sampler::start(is_recovering.subscribe()),
+            is_recovering,
             notifier: Notifier::start(config.instance.clone(), nic),
             wants_volumes,
             volumes,
@@ -100,6 +103,7 @@ impl Reporter {
         let is_acting = matches!(pass.role, Role::Act(_));
         let is_needed = port.is_some()
             || is_acting && settings.is_some_and(|settings| settings.notify.is_some());
+        self.is_recovering.send_replace(pass.is_recovering);
         self.wants_volumes
             .send_replace(is_needed.then(|| cluster.clone()));
         self.usage
@@ -171,14 +175,17 @@ async fn read_certificates(
 /// Keeps the last list if a read fails, as it can while a member is offline.
 async fn read_volumes(
     mut wanted: watch::Receiver<Option<Cluster>>,
+    mut is_recovering: watch::Receiver<bool>,
     found: watch::Sender<VolumeFindings>,
 ) -> Option<()> {
     loop {
         let cluster = wanted.wait_for(Option::is_some).await.ok()?.clone()?;
-        if let Ok(fleet) = Box::pin(store::read_fleet(&cluster)).await
-            && let Ok(volumes) = Box::pin(stored::read(&cluster)).await
-        {
-            found.send_replace(VolumeFindings::of(&fleet, &cluster.project, &volumes));
+        is_recovering
+            .wait_for(|is_recovering| !is_recovering)
+            .await
+            .ok()?;
+        if let Ok(findings) = Box::pin(volume_findings(&cluster)).await {
+            found.send_replace(findings);
         }
         let is_complete = found.borrow().is_complete();
         sleep(if is_complete {
@@ -191,4 +198,17 @@ async fn read_volumes(
             found.send_replace(VolumeFindings::default());
         }
     }
+}
+
+async fn volume_findings(cluster: &Cluster) -> Result<VolumeFindings, reconcile::error::Error> {
+    let fleet = store::read_fleet(cluster).await?;
+    let findings = VolumeFindings::of(&fleet, &cluster.project, &stored::recent(cluster).await?);
+    if findings.is_complete() {
+        return Ok(findings);
+    }
+    Ok(VolumeFindings::of(
+        &fleet,
+        &cluster.project,
+        &stored::read(cluster).await?,
+    ))
 }

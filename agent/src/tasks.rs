@@ -16,10 +16,6 @@ use tokio::sync::watch;
 use tokio::task::{Id, JoinSet};
 use tokio_util::sync::CancellationToken;
 
-const MAX_TASKS: usize = 64;
-/// The limit for each class of background tasks.
-const MAX_BACKGROUND_TASKS: usize = 16;
-
 /// The running tasks. Dropping this aborts them.
 pub(crate) struct Tasks {
     running: BTreeMap<TaskKey, RunningTask>,
@@ -79,16 +75,6 @@ impl Tasks {
             .into_iter()
             .filter_map(|(key, mut order)| Some((key, order.task.take()?, order)));
         for (key, task, order) in new {
-            let background = self
-                .running
-                .keys()
-                .filter(|other| other.background() == key.background())
-                .count();
-            if self.running.len() == MAX_TASKS
-                || key.background().is_some() && background == MAX_BACKGROUND_TASKS
-            {
-                continue;
-            }
             let scope = match task {
                 Task::Resume { scope, .. } => Some(scope),
                 _ => None,

@@ -13,6 +13,10 @@ use tokio::time::sleep;
 
 const INTERVAL: Duration = Duration::from_secs(60);
 
+/// Each so many volumes add one sample to the time between two reads of the volumes, up to [`MAX_SAMPLES`].
+const VOLUMES_PER_SAMPLE: usize = 8;
+const MAX_SAMPLES: usize = 10;
+
 #[derive(Default)]
 pub(crate) struct Sample {
     pub(crate) usage: Usage,
@@ -27,13 +31,13 @@ pub(crate) struct Sampler {
 }
 
 impl Sampler {
-    pub(crate) fn start() -> Self {
+    pub(crate) fn start(is_recovering: watch::Receiver<bool>) -> Self {
         let ((wanted, wishes), (found, latest), mut task) = (
             watch::channel(None),
             watch::channel(Sample::default()),
             JoinSet::new(),
         );
-        task.spawn(run(wishes, found));
+        task.spawn(run(wishes, is_recovering, found));
         Self {
             wanted,
             latest,
@@ -44,17 +48,38 @@ impl Sampler {
 
 async fn run(
     mut wanted: watch::Receiver<Option<(Cluster, Meter)>>,
+    mut is_recovering: watch::Receiver<bool>,
     found: watch::Sender<Sample>,
 ) -> Option<()> {
-    let mut volumes = Vec::new();
+    let (mut volumes, mut sample) = (Vec::new(), 0_usize);
     loop {
-        let (cluster, meter) = wanted.wait_for(Option::is_some).await.ok()?.clone()?;
-        volumes = Box::pin(stored::read(&cluster)).await.unwrap_or(volumes);
+        wanted.wait_for(Option::is_some).await.ok()?;
+        is_recovering
+            .wait_for(|is_recovering| !is_recovering)
+            .await
+            .ok()?;
+        let Some((cluster, meter)) = wanted.borrow().clone() else {
+            continue;
+        };
+        // Incus needs long to show a volume, so a large fleet measures them less often.
+        let has_volumes = sample
+            % volumes
+                .len()
+                .div_ceil(VOLUMES_PER_SAMPLE)
+                .clamp(1, MAX_SAMPLES)
+            == 0;
+        sample = sample.wrapping_add(1);
+        if has_volumes {
+            volumes = Box::pin(stored::read(&cluster)).await.unwrap_or(volumes);
+        }
         let previous = found.borrow().usage.clone();
-        let (usage, failed_pools) = tokio::join!(
-            Box::pin(meter.all(&volumes, &previous)),
+        let (mut usage, failed_pools) = tokio::join!(
+            Box::pin(meter.all(if has_volumes { &volumes } else { &[] }, &previous)),
             Box::pin(meter.failed_pools(&volumes))
         );
+        if !has_volumes {
+            usage.volumes = previous.volumes;
+        }
         found.send_replace(Sample {
             usage,
             failed_pools,

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use domain_automation::agent::READ_TIMEOUT;
+use domain_automation::agent::SLOW_READ;
 use domain_workloads::address::migration::Arrival;
 use reconcile::service::migration::{IncomingMigration, incoming};
 use tokio::sync::watch;
@@ -66,7 +66,7 @@ async fn follow(lan: Arc<Lan>, migration: IncomingMigration) -> String {
             lan.with(|state| state.election.on_arrival(address, candidacy.clone()));
             tracing::info!("{workload} has migrated to this member with {address}");
             if migration.succeeds().await {
-                sleep(RECORD_TIME + READ_TIMEOUT).await;
+                sleep(RECORD_TIME + SLOW_READ).await;
                 lan.with(|state| state.election.end_arrival(address));
             } else {
                 lan.with(|state| state.election.cancel_arrival(address));

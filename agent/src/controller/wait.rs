@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use domain_automation::agent::delays::Pause;
+use domain_automation::agent::schedule::TaskKey;
 use reconcile::context::clock;
 use tokio::time::{Instant, sleep_until};
 
@@ -12,7 +13,7 @@ use crate::events::{AgentEvent, Events};
 /// A pass follows this long after a workload on the agent's member has changed, so that its checks begin.
 const CHECK_DELAY: Duration = Duration::from_secs(3);
 
-/// A standby agent reads the records of copies this long after a change, because frequent copies write several each.
+/// A pass follows this long after a copy has changed its record or frozen a workload, because each copy does so often.
 const DATA_DELAY: Duration = Duration::from_secs(10);
 
 impl Controller<'_> {
@@ -23,13 +24,18 @@ impl Controller<'_> {
             let delay = tokio::select! {
                 biased;
                 Some(event) = events.next() => {
-                    let is_here = self.is_here(&event);
-                    let is_data = matches!(event, AgentEvent::Data) && self.addresses.are_used();
-                    let later = is_here.then_some(CHECK_DELAY).or(is_data.then_some(DATA_DELAY));
+                    let later = match &event {
+                        AgentEvent::Data(_) if self.addresses.are_used() || self.reporter.has_page() => Some(DATA_DELAY),
+                        AgentEvent::Frozen { member } if self.is_own(member) => Some(DATA_DELAY),
+                        AgentEvent::Started { instance, member } | AgentEvent::Updated { instance, member } => {
+                            (self.is_own(member) && !instance.starts_with(&self.prefix)).then_some(CHECK_DELAY)
+                        }
+                        _ => None,
+                    };
                     self.handle(event).then_some(DEBOUNCE).or(later)
                 }
                 Some((key, version, action)) = self.tasks.next() => {
-                    self.agent.schedule.finish(key, version, action, self.started_at.elapsed());
+                    self.agent.finish(key, version, action, self.started_at.elapsed());
                     Some(DEBOUNCE)
                 }
                 () = self.addresses.lan.silence.notified() => Some(DEBOUNCE),
@@ -42,14 +48,8 @@ impl Controller<'_> {
         }
     }
 
-    /// Whether an event reports a start or a change of a workload on this agent's member.
-    fn is_here(&self, event: &AgentEvent) -> bool {
-        let (AgentEvent::Started { instance, member } | AgentEvent::Updated { instance, member }) =
-            event
-        else {
-            return false;
-        };
-        !instance.starts_with(&self.prefix) && self.member.as_ref().is_none_or(|own| own == member)
+    fn is_own(&self, member: &str) -> bool {
+        self.member.as_ref().is_none_or(|own| own == member)
     }
 
     /// Handles an event. Returns whether it needs a pass at once. Standby agents ignore most events about apps, unless
@@ -75,12 +75,23 @@ impl Controller<'_> {
                 is_concerned && instance.starts_with(&self.prefix)
             }
             AgentEvent::Changed => is_concerned,
-            AgentEvent::Data => self.is_acting || self.reporter.has_page(),
+            AgentEvent::Frozen { .. } => false,
+            // A pass follows the end of this agent's own copy.
+            AgentEvent::Data(unit) => {
+                let is_copy =
+                    |key: &TaskKey| matches!(key, TaskKey::Copy(own) if own.key() == unit);
+                self.is_acting && !self.agent.running().any(is_copy)
+            }
+            AgentEvent::NetworkChanged => {
+                self.cluster.forget_networks();
+                self.network = None;
+                true
+            }
             // The agent app has the settings that every agent needs.
             AgentEvent::Published(app) => {
                 is_concerned || self.prefix.strip_suffix('-') == Some(&app)
             }
-            AgentEvent::Role | AgentEvent::Network => {
+            AgentEvent::Role | AgentEvent::Forward => {
                 self.network = None;
                 true
             }

@@ -40,6 +40,12 @@ pub fn pools() -> Request<Vec<Pool>> {
     Request::get(path, "listing the storage pools", envelope::list).recursive()
 }
 
+/// Lists the names of the pools. Unlike for [`pools`], Incus doesn't search for their users.
+pub fn pool_names() -> Request<Vec<String>> {
+    let path = path(&["storage-pools"]);
+    Request::get(path, "listing the storage pools", envelope::names)
+}
+
 /// Reads a pool.
 pub fn pool(name: &str) -> Request<Pool> {
     let doing = format!("reading the storage pool {name}");

@@ -4,6 +4,7 @@ pub mod devices;
 pub mod firewall;
 mod nic;
 mod restart;
+mod start;
 mod tunnels;
 
 use core::time::Duration;
@@ -82,6 +83,7 @@ pub async fn run_task(
     let changes = Arc::clone(&acting.member_changes);
     let deadline = match &task {
         Task::Note { record, .. }
+        | Task::Start { record, .. }
         | Task::Resume { record, .. }
         | Task::Restart { record, .. }
         | Task::Update { record, .. } => attempt_deadline(Some(record), stop),
@@ -116,6 +118,10 @@ async fn execute(
         Task::Note { record, work } => (
             note(context, &record, *work).await,
             "writing a rollout record".to_owned(),
+        ),
+        Task::Start { record, workloads } => (
+            Box::pin(start::run(context, &record, &workloads)).await,
+            format!("could not start {}", workloads.join(", ")),
         ),
         Task::Resume { record, scope } => {
             resume(context, &record, scope, backoff).await;

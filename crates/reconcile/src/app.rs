@@ -49,7 +49,7 @@ pub use destroy::{Destroy, Destroyed, destroy};
 use follow::follow;
 use publish::Purpose;
 pub use resume::resume;
-pub(crate) use resume::resume_within;
+pub(crate) use resume::{resume_with_known_facts, resume_within};
 
 /// The input of [`apply`].
 #[derive(Debug, Clone)]

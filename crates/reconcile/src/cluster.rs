@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
-use domain_fleet::facts::Facts;
+use domain_fleet::facts::{ClusterInstance, Facts};
 use domain_fleet::store::entry::{ResumeInfo, RevisionName};
 use domain_spec::app::{Volume, VolumeClass, pool};
 use domain_spec::image::login::Logins;
@@ -100,8 +100,12 @@ pub(crate) struct Shared {
     pub(crate) fleet: SingleFlight<Fleet>,
     pub(crate) revisions: SingleFlight<Vec<RevisionName>>,
     pub(crate) facts: SingleFlight<Facts>,
+    /// The instances of all projects.
+    pub(crate) neighbours: SingleFlight<Vec<ClusterInstance>>,
     pub(crate) images: SingleFlight<Vec<Image>>,
     pub(crate) operations: SingleFlight<Vec<Operation>>,
+    pub(crate) networks: crate::observe::networks::Shared,
+    pub(crate) volumes: crate::observe::volume_list::Shared,
     /// The clean-up of unused images. Rollouts that end at the same time share one clean-up.
     pub(crate) sweeps: SingleFlight<()>,
     /// Bridges and network forwards.
@@ -115,8 +119,6 @@ pub(crate) struct Shared {
     pub(crate) networking: crate::networking::Shared,
     pub(crate) hardware: crate::app::hardware::Answers,
     pub(crate) builds: crate::image::Builds,
-    /// The set of copies and the workload whose image this process has last prepared on another member, by app.
-    pub(crate) preloaded: Mutex<std::collections::BTreeMap<String, (String, String)>>,
     pub(crate) root_disks: crate::root_disk::Presence,
     /// The stream of instance events.
     pub(crate) events: SharedEvents,

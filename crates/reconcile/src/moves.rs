@@ -29,7 +29,7 @@ use crate::store::{self, Fleet, run};
 
 pub use abort::{Unfinished, abort, plan_abort};
 pub use evacuation::{away_from, movable};
-pub(crate) use observe::dry_run_of;
+pub(crate) use observe::{Further, dry_run_of, site_with};
 pub use observe::{dry_run, site};
 
 /// The time limit of a move that `homelabctl` or the agent makes.

@@ -4,10 +4,13 @@
 pub mod available;
 mod instances;
 mod members;
+pub(crate) mod networks;
 pub mod snapshot;
 pub mod stored;
+pub(crate) mod volume_list;
 pub mod waits;
 
+pub(crate) use instances::instances_named;
 pub(crate) use members::{apis, members};
 
 use core::time::Duration;
@@ -22,15 +25,18 @@ use domain_fleet::observation::{
 };
 use domain_fleet::root_disk::carrier;
 use domain_fleet::store::rollout_record::RolloutRecord;
+use domain_fleet::volume_scope::VolumeScope;
 use domain_spec::app::{is_volume_name, key};
 use domain_spec::value::size;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, try_join};
 use incus::instance;
 use incus::operation::{self, Operation, Progress};
-use incus::storage::{self, volume};
+use incus::storage::volume;
+use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use instances::{Attached, instances};
+use volume_list::Volumes;
 
 use crate::cluster::Cluster;
 use crate::error::Error;
@@ -72,9 +78,19 @@ pub struct Listing {
 pub fn list(cluster: &Cluster) -> BoxFuture<'_, Result<Arc<Listing>, Error>> {
     Box::pin(async move {
         let fetch = async {
-            let began = Instant::now();
-            let ((mut seen, nics, attached), mut machines) =
-                tokio::try_join!(instances(cluster), members::machines(cluster))?;
+            let (began, ((mut seen, nics, attached), mut machines)) = loop {
+                let (began, (first, answered)) = (Instant::now(), oneshot::channel());
+                let machines = async {
+                    let machines = members::machines(cluster).await?;
+                    let _ = first.send(machines.outages.clone());
+                    Ok(machines)
+                };
+                tokio::select! {
+                    biased;
+                    lists = try_join(instances(cluster), machines) => break (began, lists?),
+                    () = members::until_next_outage(cluster, answered) => {}
+                }
+            };
             if !machines.members.is_empty() && moves::may_be_moving(&seen) {
                 moves::mark(&mut seen, &mut machines.members, &moving(cluster).await?);
             }
@@ -89,6 +105,14 @@ pub fn list(cluster: &Cluster) -> BoxFuture<'_, Result<Arc<Listing>, Error>> {
         };
         cluster.reads.listing.read(fetch).await
     })
+}
+
+/// Returns the last listing of this process, for work that only saves time later.
+pub(crate) async fn known_list(cluster: &Cluster) -> Result<Arc<Listing>, Error> {
+    match cluster.reads.listing.last().await {
+        Some(listing) => Ok(listing),
+        None => list(cluster).await,
+    }
 }
 
 impl Listing {
@@ -174,57 +198,27 @@ async fn moving(cluster: &Cluster) -> Result<BTreeSet<String>, Error> {
     Ok(operations.filter(moves).map(member_name).collect())
 }
 
-/// Lists the storage volumes of an app.
+/// Reads the storage volumes of an app.
 pub async fn volumes(cluster: &Cluster, app: &str) -> Result<Vec<ObservedVolume>, Error> {
-    let mut found = volumes_of_apps(cluster).await?;
-    Ok(found.remove(app).unwrap_or_default())
+    Ok(volumes_and_others(cluster, app).await?.0)
 }
 
-/// Lists the storage volumes of all apps, by app. Searches every pool, because volumes stay where they are when the
-/// default pool changes.
-pub async fn volumes_of_apps(
-    cluster: &Cluster,
-) -> Result<BTreeMap<String, Vec<ObservedVolume>>, Error> {
-    Ok(group_volumes(&cluster.project, custom_volumes(cluster).await?).0)
-}
-
-/// Returns the storage volumes of `app`, and the volumes that our project can see but other projects own.
+/// Returns the storage volumes of `app`, and the volumes with such names that other projects own.
 pub(crate) async fn volumes_and_others(
     cluster: &Cluster,
     app: &str,
 ) -> Result<(Vec<ObservedVolume>, Vec<ForeignVolume>), Error> {
-    let (mut found, others) = group_volumes(&cluster.project, custom_volumes(cluster).await?);
+    let volumes = custom_volumes(cluster, &VolumeScope::live(app)).await?;
+    let (mut found, others) = group_volumes(&cluster.project, volumes);
     Ok((found.remove(app).unwrap_or_default(), others))
 }
 
-/// The custom volumes and kept root disks of the project, each with its pool. Omits those that a failover has superseded.
+/// Reads the custom volumes and kept root disks in `scope`. Omits those that a failover has superseded.
 pub(crate) async fn custom_volumes(
     cluster: &Cluster,
-) -> Result<Vec<(String, volume::Volume)>, Error> {
-    Ok(stored::split_superseded(all_custom_volumes(cluster).await?).0)
-}
-
-pub(crate) async fn all_custom_volumes(
-    cluster: &Cluster,
-) -> Result<Vec<(String, volume::Volume)>, Error> {
-    let mut all = Vec::new();
-    for pool in cluster.client.send(storage::pools()).await? {
-        let list = volume::list_of(&cluster.project, &pool.name);
-        let mut volumes = match cluster.client.send(list).await {
-            // Treat a missing pool as empty. If an app needs that pool, the app's preflight check reports the error.
-            Err(error) if error.is_not_found() => Vec::new(),
-            other => other?,
-        };
-        if cluster.reads.root_disks.is_seen() {
-            volumes.extend(crate::root_disk::list(cluster, &pool.name).await?);
-        }
-        all.extend(
-            volumes
-                .into_iter()
-                .map(|volume| (pool.name.clone(), volume)),
-        );
-    }
-    Ok(all)
+    scope: &VolumeScope,
+) -> Result<Volumes, Error> {
+    Ok(stored::split_superseded(volume_list::within(cluster, scope).await?).0)
 }
 
 /// Splits volumes into those of `project`, grouped by app, and those of other projects.

@@ -39,10 +39,12 @@ pub(crate) struct Disk {
 /// Lists the kept root disks of a pool, each as the volume that it counts as.
 pub(crate) async fn list(cluster: &Cluster, pool: &str) -> Result<Vec<Volume>, Error> {
     let project = &cluster.project;
-    let listed = cluster
-        .client
-        .send(root::list_marked(project, pool, LIVE_NAME, carrier::SUFFIX))
-        .await?;
+    let of = |kind: Kind| {
+        cluster
+            .client
+            .send(root::list(project, pool, kind.instance_type()))
+    };
+    let (containers, machines) = tokio::try_join!(of(Kind::Container), of(Kind::Vm))?;
     let convert = |one: Volume| {
         let (name, config) = carrier::as_volume(&one.name, &one.config)?;
         let user = (!carrier::is_carrier(&one.name))
@@ -54,7 +56,11 @@ pub(crate) async fn list(cluster: &Cluster, pool: &str) -> Result<Vec<Volume>, E
             ..one
         })
     };
-    Ok(listed.into_iter().filter_map(convert).collect())
+    Ok(containers
+        .into_iter()
+        .chain(machines)
+        .filter_map(convert)
+        .collect())
 }
 
 /// Looks a disk up. The answer gets stale, because each change of its role renames its instance.
@@ -85,7 +91,7 @@ pub(crate) async fn get(cluster: &Cluster, at: Location<'_>) -> Result<Disk, Err
 }
 
 /// A standalone server reports the location "none".
-fn member_of(location: &str) -> Option<&str> {
+pub(crate) fn member_of(location: &str) -> Option<&str> {
     Some(location).filter(|name| !["", "none"].contains(name))
 }
 

@@ -181,7 +181,8 @@ async fn prepare(
     let read = || async {
         let (snapshot, facts) =
             try_join(snapshot::read_basic(cluster), preflight::facts(cluster)).await?;
-        Ok((snapshot.with_volumes(cluster).await?, facts))
+        let unit = Unit::Stack(name.clone());
+        Ok((snapshot.with_volumes_of(cluster, &unit).await?, facts))
     };
     let (snapshot, facts) = retry_transient(read).await?;
     let highest = snapshot.fleet.stacks.get(name);

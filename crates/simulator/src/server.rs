@@ -9,6 +9,7 @@ mod call;
 pub mod clock;
 mod cluster;
 mod control;
+mod cost;
 mod etag;
 mod event;
 mod fate;
@@ -46,6 +47,7 @@ use state::State;
 
 pub use control::Control;
 pub use control::truth::{LiveInstance, PowerEvent, TrueInstance};
+pub use cost::Work;
 pub use fate::{Fate, FaultInjector, RequestView};
 pub use instance::card::Card;
 pub use instance::program::ProgramStart;
@@ -162,6 +164,7 @@ struct Incus {
     events: Events,
     latency: Duration,
     unpacking: Duration,
+    processor: cost::Processor,
     /// Notifies running operations when a member is cut off.
     cuts: watch::Sender<()>,
 }
@@ -173,6 +176,7 @@ impl Incus {
             events: Events::default(),
             latency: options.latency,
             unpacking: options.unpacking,
+            processor: cost::Processor::default(),
             cuts: watch::Sender::new(()),
         })
     }

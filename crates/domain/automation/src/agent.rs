@@ -2,6 +2,7 @@
 //!
 //! The crate `agent` reads the cluster, calls [`Agent::pass`], and carries out the answer with `reconcile`.
 
+mod boot;
 pub mod delays;
 pub mod duties;
 pub mod firewall;
@@ -11,6 +12,7 @@ mod moves;
 mod networks;
 pub mod order;
 pub mod outcomes;
+mod priority;
 mod protection;
 pub mod report;
 mod restarts;
@@ -18,7 +20,9 @@ pub mod role;
 pub mod schedule;
 mod shutdown;
 mod spread;
+mod stagger;
 pub mod stops;
+mod task;
 pub mod tasks;
 mod timers;
 mod updates;
@@ -41,16 +45,25 @@ use domain_fleet::view::{FleetView, RESYNC_INTERVAL};
 use domain_protection::network_lease::Hearing;
 
 use order::Order;
+use priority::Running;
 use role::Role;
-use schedule::{Schedule, TaskKey};
+use schedule::{Action, Schedule, TaskKey, Version};
 use stops::Stops;
 use timers::Timers;
 
 /// The time between two passes while the cluster cannot be read or a member does not answer.
 pub const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The agent discards a cluster read that takes this long, because the database leader may have changed meanwhile.
-pub const READ_TIMEOUT: Duration = Duration::from_secs(5);
+/// The time between two passes while a member is silent, and not yet listed as Offline.
+const OUTAGE_POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A read that takes this long proves no failure of a member or a process, because the database leader may have changed
+/// meanwhile, and because the others are slow too.
+pub const SLOW_READ: Duration = Duration::from_secs(5);
+
+/// The agent gives a read up after this time. With the pause between two heartbeats, that makes the 90 s after which
+/// it loses its role.
+pub const READ_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The state that an agent keeps between passes. Losing it only delays the agent's actions.
 #[derive(Debug, Default)]
@@ -58,6 +71,13 @@ pub struct Agent {
     /// The name of the instance in which the agent runs.
     instance: String,
     timers: Timers,
+    /// The timers of failures and takeovers. Their clock stands still during slow reads.
+    evidence: Timers,
+    /// The uptime at the end of the last read.
+    read_at: Duration,
+    /// Whether the read of this pass was slow.
+    is_slow: bool,
+    running: Running,
     /// The members that were not Online in the last complete read.
     away: BTreeSet<String>,
     /// The members that were Online in any complete read.
@@ -68,7 +88,7 @@ pub struct Agent {
     rebooting: BTreeSet<String>,
     /// Tracks which instances have stopped, according to Incus's lifecycle events.
     pub stops: Stops,
-    pub schedule: Schedule,
+    schedule: Schedule,
     /// The voters of network leases that the agent hears on the LAN. Set it before each pass.
     pub hearing: Hearing,
 }
@@ -76,8 +96,8 @@ pub struct Agent {
 /// The reason why the agent discards a read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum UnreliableRead {
-    #[error("the API of this member is blocked or slow: it did not answer within 5 s")]
-    Slow,
+    #[error("the API of this member is blocked or slow: it did not answer within 60 s")]
+    TimedOut,
     /// Incus lists all members as Offline for some seconds after its database leader has failed.
     #[error("the cluster does not list this member as Online")]
     NotOnline,
@@ -101,6 +121,8 @@ pub struct Pass {
     pub orders: BTreeMap<TaskKey, Order>,
     /// The names of the profiles that are no longer needed, such as an expired hold.
     pub expired: Vec<String>,
+    /// Whether apps are down after a boot or in a failover. The reads for the status page wait meanwhile.
+    pub is_recovering: bool,
     /// The longest time until the next pass.
     pub wait: Duration,
 }
@@ -121,20 +143,13 @@ impl Pass {
     }
 }
 
-/// Checks that the read was fast enough and lists the agent's own `member` as Online.
-pub fn validate_read(
-    took: Duration,
-    members: &[Member],
-    member: Option<&str>,
-) -> Result<(), UnreliableRead> {
+/// Checks that the read lists the agent's own `member` as Online.
+pub fn validate_read(members: &[Member], member: Option<&str>) -> Result<(), UnreliableRead> {
     let is_online = |name: &str| {
         members
             .iter()
             .any(|one| one.name == name && one.status == MemberStatus::Online)
     };
-    if took >= READ_TIMEOUT {
-        return Err(UnreliableRead::Slow);
-    }
     member
         .is_none_or(is_online)
         .then_some(())
@@ -150,10 +165,26 @@ impl Agent {
         }
     }
 
-    /// Restarts all timers and backoffs. Call it after a failed read.
+    /// Restarts all timers and backoffs. Call it after a read that has failed.
     pub fn reset_timers(&mut self) {
-        self.timers = Timers::default();
+        (self.timers, self.evidence) = Default::default();
         self.schedule = Schedule::default();
+    }
+
+    /// Notes a read that has timed out. It changes as little as a slow one.
+    pub fn skip_read(&mut self, uptime: Duration) {
+        self.read_at = uptime;
+    }
+
+    /// Records the result of a task that a pass has ordered.
+    pub fn finish(&mut self, key: TaskKey, version: Version, action: Action, uptime: Duration) {
+        self.running.end(&key);
+        self.schedule.finish(key, version, action, uptime);
+    }
+
+    /// Returns the tasks that have begun, and not ended.
+    pub fn running(&self) -> impl Iterator<Item = &TaskKey> {
+        self.running.keys()
     }
 
     /// Decides what to do. `took` is the duration of the read, and `uptime` is the agent's monotonic clock.
@@ -170,8 +201,16 @@ impl Agent {
         let found = apps.find_map(|(app, seen)| Some((*app, seen, seen.workload(&self.instance)?)));
         let (app, seen, own) = found.ok_or(UnreliableRead::NotListed)?;
         let record = view.fleet.apps.get(app).ok_or(UnreliableRead::NotListed)?;
-        validate_read(took, view.members, own.member.as_deref())?;
+        validate_read(view.members, own.member.as_deref())?;
+        self.is_slow = took >= SLOW_READ;
+        let elapsed = uptime.saturating_sub(core::mem::replace(&mut self.read_at, uptime));
         self.timers.begin_pass(uptime);
+        self.evidence.advance(if self.is_slow {
+            Duration::ZERO
+        } else {
+            elapsed
+        });
+        self.stops.observe(view);
         self.forget_stops_of_shutdown(view);
         let limits = self.member_limits(view, seen);
         // Poll again soon if a member stops answering, because Incus sends no event when it marks a member Offline.
@@ -181,23 +220,26 @@ impl Agent {
             .any(|one| one.status == Status::Unknown)
             && self.away.is_empty()
         {
-            self.timers.wake_in(RETRY_INTERVAL);
+            self.timers.wake_in(OUTAGE_POLL_INTERVAL);
         }
         let lead = view.fleet.lead.as_ref();
         let role = role::role(
             &Agents { record, seen, lead },
             own,
             view.fleet.rebooting(),
-            &mut self.timers,
+            (&mut self.evidence, self.is_slow),
             view.now,
         );
-        let (mut orders, mut expired) = Default::default();
+        let (mut orders, mut expired) = (BTreeMap::new(), Vec::new());
         if matches!(role, Role::Act(_)) {
             orders = match &view.fleet.shutdown {
                 Some(record) => self.shutdown_orders(view, record),
                 None => self.orders(view, &limits),
             };
+            self.admit(view, &mut orders, uptime);
             expired = self.expired(view);
+            // The lists of a slow read show different moments. A new fence would seem to have outlasted its outage.
+            expired.retain(|_| !self.is_slow);
         }
         Ok(Pass {
             app: app.to_owned(),
@@ -206,7 +248,12 @@ impl Agent {
             role,
             orders,
             expired,
-            wait: self.timers.next().min(RESYNC_INTERVAL),
+            is_recovering: self.is_recovering(view),
+            wait: self
+                .timers
+                .next()
+                .min(self.evidence.next())
+                .min(RESYNC_INTERVAL),
         })
     }
 
@@ -249,7 +296,7 @@ impl Agent {
         for (id, run) in &view.fleet.runs {
             let is_old = view.now.since(run.since) > run::RETENTION;
             if is_old
-                && self.timers.has_lasted(
+                && self.evidence.has_lasted(
                     format!("run {id} is at {}", run.counter),
                     run::HEARTBEAT_TIMEOUT,
                 )

@@ -23,3 +23,4 @@ pub mod unit;
 pub mod view;
 pub mod volume_config;
 pub mod volume_copy;
+pub mod volume_scope;

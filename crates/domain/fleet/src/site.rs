@@ -26,7 +26,7 @@ pub struct Site {
     pub apps: Vec<(String, Observation)>,
     /// The jobs of a stack that mount one of its volumes.
     pub jobs: Vec<(String, Observation)>,
-    /// All custom volumes of the project, except the superseded ones.
+    /// The custom volumes in the [scope](crate::volume_scope) of the unit, except the superseded ones.
     pub volumes: Vec<StoredVolume>,
     /// The volumes that a failover has replaced, and that still have the live name.
     pub superseded: Vec<StoredVolume>,

@@ -6,9 +6,11 @@
 //! Only a live volume has the name and the keys by which a rollout finds it. All others have [`ROLE`] and [`DATA_OF`].
 
 use domain_spec::app::{KEY_PREFIX, key};
+use domain_spec::service::stable_hash;
 use serde::{Deserialize, Serialize};
 
 use crate::root_disk::carrier;
+use crate::unit::Unit;
 use crate::volume_config::{Config, SIZE, size_of_copy};
 
 /// The config key with a volume's [`Role`].
@@ -264,6 +266,17 @@ pub fn is_own_snapshot(name: &str) -> bool {
 /// Whether a storage driver makes snapshots and clones without copying the data.
 pub fn is_copy_on_write(driver: &str) -> bool {
     matches!(driver, "btrfs" | "zfs")
+}
+
+/// Returns the id in a name such as `homelab.standby.ID.0`.
+pub(crate) fn set_in_name(name: &str) -> Option<&str> {
+    name.strip_prefix("homelab.")?.split('.').nth(1)
+}
+
+/// Returns the name of the volume with restic's cache for a unit.
+pub fn cache_name(unit: &Unit, project: &str) -> String {
+    let id = format!("{:08x}", stable_hash(&format!("{project}/{unit}")));
+    VolumeCopy::prefix(Role::Cache, &id) + "0"
 }
 
 pub fn is_cache(name: &str) -> bool {

@@ -9,10 +9,12 @@ use domain_fleet::data::snapshot::{RESERVE, prefix};
 use domain_fleet::facts::PoolSpace;
 use domain_fleet::observation::{ListedInstance, Observation, Power, Status, Workload};
 use domain_fleet::site::Site;
+use domain_fleet::store::AppRecord;
 use domain_fleet::unit::Unit;
 use domain_fleet::volume_copy::{Source, StoredVolume, is_copy_on_write};
 use domain_spec::app::key;
 use domain_spec::value::moment::Moment;
+use domain_workloads::rollout::removal::may_be_workload;
 
 /// How often the holder of a freeze shows that it is alive.
 pub const FREEZE_HEARTBEAT: Duration = Duration::from_secs(5);
@@ -89,6 +91,17 @@ pub fn writers(site: &Site) -> Workloads {
         (app.clone(), running.map(|one| one.name.clone()).collect())
     };
     with_volumes(site).chain(&site.jobs).map(running).collect()
+}
+
+/// Whether the instance with this name may mount a volume of the unit. It may be younger than `site`.
+pub fn may_write(site: &Site, instance: &str) -> bool {
+    let is_of = |(app, seen): &(String, Observation)| {
+        seen.workload(instance).is_some() || may_be_workload(app, instance)
+    };
+    let is_of_other = |(app, record): (&String, &AppRecord)| {
+        record.work.by_name(instance).is_some() && site.apps.iter().all(|(own, _)| own != app)
+    };
+    with_volumes(site).chain(&site.jobs).any(is_of) && !site.fleet.apps.iter().any(is_of_other)
 }
 
 /// Returns why the snapshots may be torn: a workload has started or was thawed while they were taken.

@@ -6,17 +6,17 @@ use super::volume::{Volume, VolumeWithEtag, read_with_etag};
 use crate::envelope;
 use crate::request::{Request, path};
 
-/// Lists the volumes of a pool whose config key `key` ends with `suffix`, with their snapshots.
-pub fn list_marked(project: &str, pool: &str, key: &str, suffix: &str) -> Request<Vec<Volume>> {
+/// Lists the volumes of the instances of one type. With a `filter`, Incus would search for the users of all custom
+/// volumes too.
+pub fn list(project: &str, pool: &str, kind: &str) -> Request<Vec<Volume>> {
     let doing = format!("listing the root disks of pool {pool}");
     Request::get(
-        path(&["storage-pools", pool, "volumes"]),
+        path(&["storage-pools", pool, "volumes", kind]),
         doing,
         envelope::list,
     )
     .project(project)
     .recursive()
-    .query("filter", format!("config.{key} eq .*{suffix}"))
 }
 
 /// `kind` is the type of the instance.

@@ -11,7 +11,7 @@ use super::copy::Usage;
 use crate::envelope;
 use crate::file::{self, File};
 use crate::lenient::{null_as_empty, texts};
-use crate::request::{Request, path};
+use crate::request::{Request, path, unescape};
 
 /// A custom volume, which exists independently of any instance.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
@@ -62,6 +62,37 @@ pub fn list_of(project: &str, pool: &str) -> Request<Vec<Volume>> {
     Request::get(custom(pool), doing, envelope::list)
         .project(project)
         .recursive()
+}
+
+/// A custom volume in a list of names.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct VolumeName {
+    pub name: String,
+    /// Empty in a pool that all members share, and on a standalone server.
+    pub member: String,
+}
+
+/// Like [`list_of`], but much faster, because Incus doesn't search for the users of each volume.
+pub fn names(project: &str, pool: &str) -> Request<Vec<VolumeName>> {
+    let read = |reply: &envelope::Reply| {
+        let urls: Vec<String> = envelope::list(reply)?;
+        Ok(urls.iter().filter_map(|url| name_in(url)).collect())
+    };
+    let doing = format!("listing the custom volumes of pool {pool}");
+    Request::get(custom(pool), doing, read).project(project)
+}
+
+/// Returns `None` for the URL of a snapshot.
+fn name_in(url: &str) -> Option<VolumeName> {
+    let (path, query) = url.split_once('?').unwrap_or((url, ""));
+    let name = unescape(path.split_once("/volumes/custom/")?.1);
+    let mut members = query
+        .split('&')
+        .filter_map(|one| one.strip_prefix("target="));
+    (!name.contains('/')).then(|| VolumeName {
+        name,
+        member: members.next().map(unescape).unwrap_or_default(),
+    })
 }
 
 /// Reads a custom volume.
@@ -255,6 +286,20 @@ mod tests {
         assert_eq!(
             delete("local", "logs").target("m2").to_string(),
             "DELETE /1.0/storage-pools/local/volumes/custom/logs?target=m2"
+        );
+    }
+
+    #[test]
+    fn a_list_of_names_has_the_members_and_no_snapshots() {
+        let body = r#"{"type":"sync","metadata":[
+            "/1.0/storage-pools/local/volumes/custom/db-data?project=apps&target=m1",
+            "/1.0/storage-pools/local/volumes/custom/db-data/snapshots/one?target=m1",
+            "/1.0/storage-pools/local/volumes/custom/my%20photos"]}"#;
+        let read = (names("apps", "local").read)(&crate::envelope::tests::reply(200, body));
+        let names = read.expect("names").into_iter();
+        assert_eq!(
+            Vec::from_iter(names.map(|one| format!("{}@{}", one.name, one.member))),
+            ["db-data@m1", "my photos@"]
         );
     }
 }

@@ -222,12 +222,24 @@ async fn groups(cluster: &Cluster) -> Result<Option<BTreeSet<String>>, Error> {
     Ok(Some(groups.into_iter().map(|group| group.name).collect()))
 }
 
-/// Lists the project's networks. Returns an empty list if the project is missing, which a separate check reports.
 pub(crate) async fn networks(cluster: &Cluster) -> Result<Vec<network::Network>, Error> {
-    match cluster.client.send(network::list(&cluster.project)).await {
-        Err(error) if error.is_not_found() => Ok(Vec::new()),
-        networks => Ok(networks?),
-    }
+    Ok(observe::networks::list(cluster).await?.to_vec())
+}
+
+/// Returns `facts` with the instances as they are now. The other facts take Incus ten times as long.
+pub(crate) async fn with_current_instances(
+    cluster: &Cluster,
+    facts: &Facts,
+) -> Result<Facts, Error> {
+    Ok(Facts {
+        instances: cluster
+            .reads
+            .neighbours
+            .read(instances(cluster))
+            .await?
+            .to_vec(),
+        ..facts.clone()
+    })
 }
 
 async fn instances(cluster: &Cluster) -> Result<Vec<ClusterInstance>, Error> {

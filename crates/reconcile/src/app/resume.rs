@@ -42,6 +42,18 @@ pub(crate) async fn resume_within(
     record: &AppRecord,
     scope: Scope,
 ) -> Result<(), Error> {
+    // Ignore an error, because the rollout then reads the `Facts` again.
+    let _ = preflight::facts(&context.cluster).await;
+    resume_with_known_facts(context, app, record, scope).await
+}
+
+/// Like [`resume_within`], for a caller that has just read the `Facts` for several apps.
+pub(crate) async fn resume_with_known_facts(
+    context: &Context,
+    app: &str,
+    record: &AppRecord,
+    scope: Scope,
+) -> Result<(), Error> {
     let cluster = &context.cluster;
     // Refuse an app outside `cluster.project`: the rollout wouldn't find the app's workloads in that project.
     admission::check_may_change(cluster, record, app)?;
@@ -59,13 +71,8 @@ pub(crate) async fn resume_within(
     // Restart the health trials, because no process has checked the workloads since the rollout was interrupted.
     work.restart_trials();
     let secrets = stored_secrets(cluster, spec, record).await?;
-    // Prefetch the cluster's `Facts` for the rollout. Ignore an error, because the rollout then reads them again.
-    let (pinned, _) = tokio::join!(
-        retry_transient(|| image::pin(cluster, spec.clone())),
-        preflight::facts(cluster)
-    );
     let published = Published {
-        spec: pinned?,
+        spec: retry_transient(|| image::pin(cluster, spec.clone())).await?,
         on_loss: OnLoss::Refuse,
         secrets,
         record: AppRecord {

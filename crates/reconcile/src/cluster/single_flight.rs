@@ -1,16 +1,20 @@
 //! Lets concurrent callers share one read request. A caller that arrives while a request is in flight waits for the
 //! next request, so that the response always includes the caller's earlier writes.
 
+use core::time::Duration;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use tokio::sync::Mutex;
+use tokio::time::Instant;
 
 pub(crate) struct SingleFlight<T> {
     /// The number of requests sent so far.
     sent: AtomicU64,
     /// The sequence number of the last finished request, and that request's response (`None` if it failed).
     last: Mutex<(u64, Option<Arc<T>>)>,
+    /// When the last request was sent.
+    sent_at: Mutex<Option<Instant>>,
 }
 
 impl<T> Default for SingleFlight<T> {
@@ -18,6 +22,7 @@ impl<T> Default for SingleFlight<T> {
         Self {
             sent: AtomicU64::new(0),
             last: Mutex::new((0, None)),
+            sent_at: Mutex::new(None),
         }
     }
 }
@@ -39,6 +44,13 @@ impl<T> SingleFlight<T> {
         }
     }
 
+    /// Returns the last response, if its request was sent less than `max_age` ago.
+    pub(crate) async fn last_within(&self, max_age: Duration) -> Option<Arc<T>> {
+        let last = self.last.lock().await;
+        let sent_at = (*self.sent_at.lock().await)?;
+        last.1.clone().filter(|_| sent_at.elapsed() < max_age)
+    }
+
     /// Returns the response to `request`, or to another caller's request that was sent after this call began.
     pub(crate) async fn read<E>(
         &self,
@@ -57,6 +69,7 @@ impl<T> SingleFlight<T> {
         let number = self.sent.fetch_add(1, Ordering::SeqCst) + 1;
         // Drop the previous response first, so that two large responses are not in memory at once.
         last.1 = None;
+        *self.sent_at.lock().await = Some(Instant::now());
         let response = request.await.map(Arc::new);
         *last = (number, response.as_ref().ok().map(Arc::clone));
         response

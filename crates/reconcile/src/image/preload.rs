@@ -1,7 +1,9 @@
 //! Brings the images of a unit to another member before a move or a failover needs them there.
 
+use std::collections::BTreeSet;
+
 use domain_fleet::helper::Helper;
-use domain_fleet::observation::{BASE_IMAGE, Observation};
+use domain_fleet::observation::BASE_IMAGE;
 use domain_fleet::site::Site;
 use domain_fleet::volume_copy::{DATA_OF, Role, VolumeCopy};
 use domain_spec::service::stable_hash;
@@ -9,25 +11,19 @@ use domain_workloads::unpack;
 use incus::instance::{self, InstancePost, Source};
 
 use crate::context::fence::Fence;
-use crate::error::Error;
+use crate::error::{Error, ignore_not_found};
 use crate::observe;
 
 /// Creates and deletes an instance of each running image on `copy.to`. Incus has no request that only unpacks an image.
+///
+/// Skips the images in `unpacked`, and returns the running images that the member has now, each as `POOL/FINGERPRINT`.
 pub(crate) async fn preload(
     fence: &Fence<'_>,
     site: &Site,
-    copy: &VolumeCopy,
-    role: Role,
-) -> Result<(), Error> {
-    let cluster = fence.cluster();
-    // A new set of copies may be on a new machine with an old name.
-    let state = |seen: &Observation| Some((copy.id.clone(), seen.workloads.last()?.name.clone()));
-    let done = cluster.reads.preloaded.lock().await.clone();
-    let mut apps = Vec::from_iter(&site.apps);
-    apps.retain(|(app, seen)| seen.kept.is_empty() && done.get(app) != state(seen).as_ref());
-    if apps.is_empty() {
-        return Ok(());
-    }
+    (copy, role): (&VolumeCopy, Role),
+    unpacked: &BTreeSet<String>,
+) -> Result<BTreeSet<String>, Error> {
+    let (cluster, mut done) = (fence.cluster(), BTreeSet::new());
     // A move may begin while a round of the standby still has its instance.
     let suffix = if role == Role::Copy { " move" } else { "" };
     let name = format!(
@@ -35,13 +31,13 @@ pub(crate) async fn preload(
         stable_hash(&format!("{} {}{suffix}", copy.owner, copy.to))
     );
     let delete = || fence.finish(instance::delete(&cluster.project, &name));
-    let listing = observe::list(cluster).await?;
+    let listing = observe::known_list(cluster).await?;
     let listed = |name: &str| listing.instances.iter().find(|one| one.name == name);
     // An interrupted attempt may have left the instance behind.
     if listed(&name).is_some() {
-        delete().await?;
+        ignore_not_found(delete().await)?;
     }
-    for (app, seen) in apps {
+    for (app, seen) in site.apps.iter().filter(|(_, seen)| seen.kept.is_empty()) {
         let image = seen
             .workloads
             .last()
@@ -52,12 +48,14 @@ pub(crate) async fn preload(
             continue;
         };
         let pool = unpack::declared_root_pool(spec, &site.facts);
-        let root = [
-            ("type", "disk"),
-            ("path", "/"),
-            ("pool", pool.as_ref().unwrap_or(&info.storage_pool)),
-        ]
-        .map(|(key, value)| (key.to_owned(), value.to_owned()));
+        let pool = pool.as_ref().unwrap_or(&info.storage_pool);
+        let key = format!("{pool}/{image}");
+        if unpacked.contains(&key) || done.contains(&key) {
+            done.insert(key);
+            continue;
+        }
+        let root = [("type", "disk"), ("path", "/"), ("pool", pool)]
+            .map(|(key, value)| (key.to_owned(), value.to_owned()));
         let post = InstancePost {
             description: Helper::Unpack.description(app),
             r#type: spec.workload.kind.instance_type().to_owned(),
@@ -73,12 +71,7 @@ pub(crate) async fn preload(
         {
             Ok(_) => {
                 delete().await?;
-                cluster
-                    .reads
-                    .preloaded
-                    .lock()
-                    .await
-                    .extend(state(seen).map(|state| (app.clone(), state)));
+                done.insert(key);
             }
             Err(error) => tracing::warn!(
                 "member {} has not unpacked the image of app {app}: {}",
@@ -87,5 +80,5 @@ pub(crate) async fn preload(
             ),
         }
     }
-    Ok(())
+    Ok(done)
 }

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use domain_fleet::data::point::Point;
 use domain_fleet::moves::method::Method;
 use domain_fleet::observation::MemberStatus;
 use domain_fleet::site::Site;
 use domain_fleet::store::fence;
 use domain_fleet::unit::Unit;
+use domain_fleet::volume_scope::VolumeScope;
 use domain_protection::moves::{Plan, Request, check_space};
 use domain_spec::app::{AppSpec, Placement};
 
@@ -14,19 +16,40 @@ use crate::app::preflight;
 use crate::cluster::Cluster;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
-use crate::observe::{self, snapshot};
+use crate::observe::{self, snapshot, volume_list};
 
-pub async fn site(cluster: &Cluster, unit: &Unit) -> Result<Site, Error> {
-    retry_transient(|| Box::pin(read(cluster, unit))).await
+/// The volumes that a [`Site`] needs besides those of its unit.
+#[derive(Clone, Copy)]
+pub(crate) enum Further<'a> {
+    None,
+    Of(&'a Point),
+    All,
 }
 
-async fn read(cluster: &Cluster, unit: &Unit) -> Result<Site, Error> {
+pub async fn site(cluster: &Cluster, unit: &Unit) -> Result<Site, Error> {
+    site_with(cluster, unit, Further::None).await
+}
+
+pub(crate) async fn site_with(
+    cluster: &Cluster,
+    unit: &Unit,
+    further: Further<'_>,
+) -> Result<Site, Error> {
+    retry_transient(|| Box::pin(read(cluster, unit, further))).await
+}
+
+async fn read(cluster: &Cluster, unit: &Unit, further: Further<'_>) -> Result<Site, Error> {
     let (snapshot, facts) = tokio::try_join!(
         snapshot::read_basic(cluster),
         preflight::known_facts(cluster)
     )?;
     // The volumes come last. The list of instances waits for a dead member, whose removal meanwhile drops its volumes.
-    let volumes = observe::all_custom_volumes(cluster).await?;
+    let scope = VolumeScope::of_unit(&snapshot.fleet, &cluster.project, unit);
+    let volumes = match further {
+        Further::None => volume_list::within(cluster, &scope).await?,
+        Further::Of(point) => volume_list::within(cluster, &scope.with_point(point)).await?,
+        Further::All => volume_list::all(cluster).await?,
+    };
     let (volumes, superseded) = observe::stored::split_superseded(volumes);
     let snapshot = snapshot.with_listed_volumes(&cluster.project, volumes);
     let mut apps = Vec::new();

@@ -10,11 +10,15 @@ use domain_fleet::site::Site;
 use domain_fleet::store::rollout_record::RolloutRecord;
 use domain_fleet::unit::Unit;
 use domain_workloads::rollout::PROBE_INTERVAL;
+use domain_workloads::rollout::policy::Scope;
+use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 use tokio::sync::watch;
 use tokio::time::sleep;
+use tracing::Instrument as _;
 
 use super::mover::Mover;
+use crate::app::{preflight, resume_with_known_facts};
 use crate::context::retry::retry_transient;
 use crate::error::{Error, StoreError};
 use crate::moves::RolloutError;
@@ -22,6 +26,9 @@ use crate::{observe, store};
 
 /// The longest pause between two looks at a starting app. One slow list must not delay the next app for long.
 const MAX_PAUSE: Duration = PROBE_INTERVAL.saturating_mul(5);
+
+/// The rollouts of a move take the pools, networks and profiles from a read that is at most this old.
+const MAX_FACTS_AGE: Duration = Duration::from_secs(10);
 
 /// How often a person's process begins the rollout of an app while another process writes its records.
 const ATTEMPTS: usize = 10;
@@ -60,6 +67,16 @@ impl Mover<'_> {
         {
             self.fence().check_now().await?;
             store::publish(cluster, name, &entry.settled_on(self.record.home())).await?;
+        }
+        // The units of one failover share these facts. After an error, each rollout reads them again.
+        if cluster
+            .reads
+            .facts
+            .last_within(MAX_FACTS_AGE)
+            .await
+            .is_none()
+        {
+            let _ = preflight::facts(cluster).await;
         }
         let apps = self.record.unit.apps(fleet);
         let turn = &watch::Sender::new(0);
@@ -118,7 +135,10 @@ impl Mover<'_> {
         if starter == Starter::Agent {
             return Ok(());
         }
-        crate::app::resume(&self.context, app, &record).await?;
+        resume_with_known_facts(&self.context, app, &record, Scope::Declared)
+            .instrument(tracing::error_span!("app", name = %app))
+            .boxed()
+            .await?;
         // The agent skips a workload on a member that doesn't answer, and reports no error.
         if MoveRecord::must_roll_out(
             &retry_transient(|| store::read_fleet(cluster))

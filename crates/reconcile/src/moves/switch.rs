@@ -31,8 +31,8 @@ impl Mover<'_> {
             image::preload(
                 &self.fence(),
                 &self.site().await?,
-                &self.record.copy,
-                Role::Copy,
+                (&self.record.copy, Role::Copy),
+                &Default::default(),
             )
             .await?;
             self.loan = Box::pin(loan::borrow(&self.fence(), &self.record)).await?;

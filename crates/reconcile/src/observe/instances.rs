@@ -8,6 +8,7 @@ use domain_spec::app::device::split_source;
 use domain_spec::app::key;
 use domain_spec::app::keys::{PROTECTION, SHUTDOWN_TIMEOUT};
 use domain_spec::app::oci::Container;
+use futures_util::future::join_all;
 use incus::instance::{self, Instance};
 use serde::Deserialize;
 
@@ -70,6 +71,31 @@ pub(super) async fn instances(
         seen.push(one.seen);
     }
     Ok((seen, nics, attached))
+}
+
+/// Reads the instances whose names are `wanted`, one by one.
+pub(crate) async fn instances_named(
+    cluster: &Cluster,
+    wanted: impl Fn(&str) -> bool,
+) -> Result<Vec<ListedInstance>, Error> {
+    let Cluster {
+        client, project, ..
+    } = cluster;
+    let mut names = client.send(instance::names(project)).await?;
+    names.retain(|name| wanted(name));
+    let gets = Vec::from_iter(
+        names
+            .iter()
+            .map(|name| client.send(instance::get(project, name))),
+    );
+    let mut found = Vec::new();
+    for answer in join_all(gets).await {
+        match answer {
+            Err(error) if error.is_not_found() => {}
+            answer => found.push(seen(answer?)),
+        }
+    }
+    Ok(found)
 }
 
 fn nics(instance: &Instance) -> Nics {

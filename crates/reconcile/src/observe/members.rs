@@ -1,15 +1,20 @@
 //! Lists the members of the cluster.
 
+use core::time::Duration;
 use std::collections::BTreeMap;
 
 use domain_fleet::observation::Member;
 use domain_machines::member::observation::{Roles, Status};
 use domain_workloads::render::Api;
 use incus::cluster;
+use tokio::sync::oneshot;
+use tokio::time::sleep;
 
 use super::Listing;
 use crate::cluster::Cluster;
 use crate::error::Error;
+
+const OUTAGE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The members; none where Incus is not clustered.
 pub(crate) async fn members(cluster: &Cluster) -> Result<Vec<Member>, Error> {
@@ -55,6 +60,26 @@ pub(super) async fn machines(cluster: &Cluster) -> Result<Listing, Error> {
         members: members.into_iter().map(member).collect(),
         ..Listing::default()
     })
+}
+
+/// Completes when Incus lists a member as offline that is not among the `outages`. A list of instances waits 20 s for a
+/// dead member, but a new list no longer asks that member.
+pub(super) async fn until_next_outage(
+    cluster: &Cluster,
+    outages: oneshot::Receiver<BTreeMap<String, String>>,
+) {
+    let outages = outages.await.unwrap_or_default();
+    loop {
+        sleep(OUTAGE_POLL_INTERVAL).await;
+        if let Ok(machines) = machines(cluster).await
+            && machines
+                .outages
+                .keys()
+                .any(|member| !outages.contains_key(member))
+        {
+            return;
+        }
+    }
 }
 
 /// Returns the member's `scheduler.instance` setting: `all`, `group` or `manual`.

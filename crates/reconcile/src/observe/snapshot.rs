@@ -9,9 +9,11 @@ use domain_fleet::observation::{Observation, ObservedVolume, Workload};
 use domain_fleet::report::Finding;
 use domain_fleet::store::Progress;
 use domain_fleet::store::rollout_record::RolloutRecord;
+use domain_fleet::unit::Unit;
 use domain_fleet::view::FleetView;
 use domain_fleet::view::agents::Agents;
 use domain_fleet::volume_copy::StoredVolume;
+use domain_fleet::volume_scope::VolumeScope;
 use domain_protection::volume_findings::VolumeFindings;
 use domain_spec::app::key;
 use domain_spec::value::moment::Moment;
@@ -24,7 +26,7 @@ use incus::server::Server;
 use crate::cluster::Cluster;
 use crate::context::clock;
 use crate::error::Error;
-use crate::observe::{self, Listing};
+use crate::observe::{self, Listing, volume_list};
 use crate::service;
 use crate::stack::observe::SharedVolumes;
 use crate::store::{self, AppRecord, Fleet};
@@ -160,8 +162,8 @@ impl Snapshot {
 
     /// Adds the volumes of apps and stacks, and removes the copies from the records that are not among them.
     pub async fn with_volumes(self, cluster: &Cluster) -> Result<Self, Error> {
-        let mut snapshot =
-            self.with_listed_volumes(&cluster.project, observe::custom_volumes(cluster).await?);
+        let (volumes, _) = observe::stored::split_superseded(volume_list::all(cluster).await?);
+        let mut snapshot = self.with_listed_volumes(&cluster.project, volumes);
         for (unit, ids) in snapshot
             .fleet
             .lost_copies(&cluster.project, &snapshot.stored_volumes)
@@ -172,6 +174,17 @@ impl Snapshot {
             }
         }
         Ok(snapshot)
+    }
+
+    /// Adds the volumes of one unit.
+    pub(crate) async fn with_volumes_of(
+        self,
+        cluster: &Cluster,
+        unit: &Unit,
+    ) -> Result<Self, Error> {
+        let scope = VolumeScope::of_unit(&self.fleet, &cluster.project, unit);
+        let volumes = observe::custom_volumes(cluster, &scope).await?;
+        Ok(self.with_listed_volumes(&cluster.project, volumes))
     }
 
     /// Sends a request to `member`, unless it is a server without a cluster.

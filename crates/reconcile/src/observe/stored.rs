@@ -1,15 +1,22 @@
 //! Converts custom volumes for the code that copies and renames them.
 
+use core::time::Duration;
 use std::collections::BTreeMap;
 
+use domain_fleet::store::Fleet;
+use domain_fleet::unit::Unit;
 use domain_fleet::volume_copy::{StoredVolume, counter};
+use domain_fleet::volume_scope::VolumeScope;
 use incus::storage::volume::Volume;
 
-/// Volumes, each with its pool.
-type Listed = Vec<(String, Volume)>;
+use super::volume_list::{self, Volumes};
+use crate::cluster::Cluster;
+use crate::error::Error;
+
+const MAX_AGE: Duration = Duration::from_secs(600);
 
 /// Splits off the volumes that have a namesake with a higher counter in their pool.
-pub(crate) fn split_superseded(all: Listed) -> (Listed, Listed) {
+pub(crate) fn split_superseded(all: Volumes) -> (Volumes, Volumes) {
     let mut highest: BTreeMap<(String, String), u64> = BTreeMap::new();
     for (pool, volume) in all.iter().filter(|(_, volume)| counter(&volume.config) > 0) {
         let known = highest
@@ -24,14 +31,45 @@ pub(crate) fn split_superseded(all: Listed) -> (Listed, Listed) {
     })
 }
 
-/// Lists the custom volumes of the cluster's project.
-pub async fn read(
-    cluster: &crate::cluster::Cluster,
-) -> Result<Vec<StoredVolume>, crate::error::Error> {
-    Ok(of_project(
-        &cluster.project,
-        &super::custom_volumes(cluster).await?,
-    ))
+/// Lists all custom volumes of the cluster's project. The work for one unit uses [`of_unit`].
+pub async fn read(cluster: &Cluster) -> Result<Vec<StoredVolume>, Error> {
+    let (volumes, _) = split_superseded(volume_list::all(cluster).await?);
+    Ok(of_project(&cluster.project, &volumes))
+}
+
+/// Like [`read`], for reports that are repeated. The names are current, but the config and the users of the volumes may
+/// be [`MAX_AGE`] old. So confirm with [`read`] what looks wrong.
+pub async fn recent(cluster: &Cluster) -> Result<Vec<StoredVolume>, Error> {
+    let (volumes, _) = split_superseded(volume_list::recent(cluster, MAX_AGE).await?);
+    Ok(of_project(&cluster.project, &volumes))
+}
+
+/// Reads the live volumes of a unit, and their copies.
+pub(crate) async fn of_unit(
+    cluster: &Cluster,
+    fleet: &Fleet,
+    unit: &Unit,
+) -> Result<Vec<StoredVolume>, Error> {
+    within(
+        cluster,
+        &VolumeScope::of_unit(fleet, &cluster.project, unit),
+    )
+    .await
+}
+
+/// Reads the volumes with this name, and their copies.
+pub(crate) async fn of_volume(cluster: &Cluster, name: &str) -> Result<Vec<StoredVolume>, Error> {
+    let fleet = crate::store::known_fleet(cluster).await?;
+    within(
+        cluster,
+        &VolumeScope::of_volume(&fleet, &cluster.project, name),
+    )
+    .await
+}
+
+async fn within(cluster: &Cluster, scope: &VolumeScope) -> Result<Vec<StoredVolume>, Error> {
+    let volumes = super::custom_volumes(cluster, scope).await?;
+    Ok(of_project(&cluster.project, &volumes))
 }
 
 /// Converts the volumes of `project`.

@@ -14,7 +14,8 @@ use crate::{moves, observe, store, volume_copy};
 
 /// Returns the snapshots, copies and volumes that still exist: those of the unit, or those under the name `from`.
 pub async fn read(cluster: &Cluster, unit: &Unit, from: Option<&str>) -> Result<Catalog, Error> {
-    let mut catalog = Catalog::new(moves::site(cluster, unit).await?, unit, from);
+    let further = from.map_or(moves::Further::None, |_| moves::Further::All);
+    let mut catalog = Catalog::new(moves::site_with(cluster, unit, further).await?, unit, from);
     for point in core::mem::take(&mut catalog.local) {
         // A move leaves the snapshots of upgrades behind, and a person may delete them.
         let holder = point
@@ -64,6 +65,10 @@ pub(super) async fn lacks_snapshot(
 pub(crate) async fn forget_lost_copies(context: &Context) -> Result<(), Error> {
     let cluster = &context.cluster;
     let fleet = store::read_fleet(cluster).await?;
+    let recent = observe::stored::recent(cluster).await?;
+    if fleet.lost_copies(&cluster.project, &recent).is_empty() {
+        return Ok(());
+    }
     let volumes = observe::stored::read(cluster).await?;
     for (unit, ids) in fleet.lost_copies(&cluster.project, &volumes) {
         record::update(context, &unit, |record| {

@@ -5,7 +5,9 @@ use core::time::Duration;
 use domain_fleet::data::{Freeze, Workloads};
 use domain_fleet::site::Site;
 use domain_fleet::unit::Unit;
-use domain_protection::snapshot::{FREEZE_HEARTBEAT, FREEZE_TIMEOUT, check_frozen, writers};
+use domain_protection::snapshot::{
+    FREEZE_HEARTBEAT, FREEZE_TIMEOUT, check_frozen, may_write, writers,
+};
 use futures_util::future::{BoxFuture, join_all};
 use incus::instance::{self, Action};
 use tokio::time::{Instant, sleep, timeout};
@@ -33,12 +35,10 @@ pub(super) async fn around(
     let paused = async {
         let held = set_all(context, writers, Action::Freeze).await?;
         work.await?;
-        check_frozen(
-            site,
-            &held,
-            &observe::list(&context.cluster).await?.instances,
-        )
-        .map_err(Error::refused)
+        // The list of all instances would keep the app frozen for longer in a large fleet.
+        let instances =
+            observe::instances_named(&context.cluster, |name| may_write(site, name)).await?;
+        check_frozen(site, &held, &instances).map_err(Error::refused)
     };
     let result = tokio::select! {
         biased;

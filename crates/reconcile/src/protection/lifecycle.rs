@@ -9,7 +9,7 @@ use domain_fleet::facts::Facts;
 use domain_fleet::store::Fleet;
 use domain_fleet::store::restore_test::TestRecord;
 use domain_fleet::unit::Unit;
-use domain_fleet::volume_copy::Role;
+use domain_fleet::volume_copy::{Role, cache_name};
 use domain_protection::disposal::{Disposal, Occasion, decide};
 use domain_protection::{admit, advice, lost};
 use domain_spec::app::secret::{SecretMap, Secrets};
@@ -151,12 +151,8 @@ pub(crate) async fn after_publish(
 /// Deletes the cache, the last restore test and the secrets of a unit that no longer has a `backup`.
 async fn end_backups(context: &Context, unit: &Unit) -> Result<(), Error> {
     let cluster = &context.cluster;
-    cache::delete(
-        &Fence::new(context),
-        unit,
-        &observe::stored::read(cluster).await?,
-    )
-    .await;
+    let volumes = observe::stored::of_volume(cluster, &cache_name(unit, &cluster.project)).await?;
+    cache::delete(&Fence::new(context), unit, &volumes).await;
     note::delete::<TestRecord>(cluster, unit).await?;
     note::delete::<SecretsVersion>(cluster, unit).await
 }
@@ -174,7 +170,8 @@ pub(crate) async fn on_loss(
     {
         return Ok(lost::OnLoss::Refuse);
     }
-    let (unit, stored) = (fleet.unit_of(app), observe::stored::read(cluster).await?);
+    let unit = fleet.unit_of(app);
+    let stored = observe::stored::of_unit(cluster, fleet, &unit).await?;
     let is_lost = !lost::volumes(fleet, &unit, &stored).is_empty();
     // The plan has announced a refusal, which must hold if the agent renames the outdated volume during the apply.
     Ok(
@@ -188,7 +185,7 @@ pub(crate) async fn on_loss(
 
 /// Fails if another volume has the data of the live volume `name`, which is about to be created empty.
 pub(crate) async fn check_no_copy(cluster: &Cluster, name: &str) -> Result<(), Error> {
-    let volumes = observe::stored::read(cluster).await?;
+    let volumes = observe::stored::of_volume(cluster, name).await?;
     if !survivors::may_exist(name, &volumes) {
         return Ok(());
     }
@@ -199,9 +196,10 @@ pub(crate) async fn check_no_copy(cluster: &Cluster, name: &str) -> Result<(), E
 /// Fails if the volumes of `app` are those from before a failover.
 pub(crate) async fn check_not_outdated(cluster: &Cluster, app: &str) -> Result<(), Error> {
     let fleet = store::read_fleet(cluster).await?;
-    let volumes = observe::stored::read(cluster).await?;
+    let unit = fleet.unit_of(app);
+    let volumes = observe::stored::of_unit(cluster, &fleet, &unit).await?;
     fleet
-        .check_not_outdated(&fleet.unit_of(app), &volumes)
+        .check_not_outdated(&unit, &volumes)
         .map_err(Error::refused)
 }
 
@@ -226,7 +224,7 @@ pub(crate) async fn after_destroy(
         return Ok(());
     }
     let mut has_data = deleted.is_empty();
-    for volume in &observe::stored::read(cluster).await? {
+    for volume in &observe::stored::of_unit(cluster, &fleet, unit).await? {
         if Role::Standby.set_of(volume).is_some()
             && volume.config.get(domain_fleet::volume_copy::DATA_OF) == Some(&unit.key())
         {

@@ -39,7 +39,7 @@ async fn plan_request(
     failover: Option<&String>,
 ) -> Result<(Site, MoveRecord), Error> {
     let cluster = &context.cluster;
-    let site = moves::site(cluster, unit).await?;
+    let site = moves::site_with(cluster, unit, moves::Further::Of(point)).await?;
     let (is_failover, home) = (failover.is_some(), site.home(unit));
     let outage = failover.or(site.fenced.get(&home)).cloned();
     if is_failover && site.is_reachable(&home) {

@@ -29,7 +29,7 @@ pub async fn plan(
     point: &Point,
     options: &RestoreOptions,
 ) -> Result<(Site, TestPlan), Error> {
-    let site = moves::site(&context.cluster, unit).await?;
+    let site = moves::site_with(&context.cluster, unit, moves::Further::Of(point)).await?;
     let request = RestoreRequest {
         unit: unit.clone(),
         point: point.clone(),

@@ -80,16 +80,34 @@ async fn run_round(context: &Context, unit: &Unit) -> Result<(), Error> {
     if result.is_ok() {
         log_leftover(
             unit,
-            Box::pin(image::preload(
-                &Fence::new(context),
-                &subject.site,
-                &copy,
-                Role::Standby,
-            ))
-            .await,
+            Box::pin(preload(context, unit, &subject, &copy)).await,
         );
     }
     result
+}
+
+/// The record has the result, so that the next acting agent doesn't unpack the images again.
+async fn preload(
+    context: &Context,
+    unit: &Unit,
+    subject: &Subject,
+    copy: &VolumeCopy,
+) -> Result<(), Error> {
+    let before = subject.record.unpacked(&copy.id);
+    let after = image::preload(
+        &Fence::new(context),
+        &subject.site,
+        (copy, Role::Standby),
+        &before,
+    )
+    .await?;
+    if after != before {
+        record::update(context, unit, |record| {
+            record.record_unpacked(&copy.id, &after)
+        })
+        .await?;
+    }
+    Ok(())
 }
 
 async fn prepare(

@@ -1,4 +1,4 @@
-//! Reads the network state for services: one list of networks, and one list of forwards for each managed bridge.
+//! Reads the network state for services: the names of the networks, and one list of forwards for each managed bridge.
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::Arc;
@@ -6,12 +6,12 @@ use std::sync::Arc;
 use domain_fleet::observation::MemberStatus;
 use domain_fleet::observation::network::{Bridge, ForwardKey, Network};
 use futures_util::stream::{self, StreamExt as _};
-use incus::network::{self, forward};
+use incus::network::forward;
 
 use super::{host, marks};
 use crate::cluster::Cluster;
 use crate::error::Error;
-use crate::observe::Listing;
+use crate::observe::{Listing, networks};
 
 const CONCURRENT_LISTS: usize = 8;
 
@@ -29,7 +29,7 @@ async fn read(cluster: &Cluster, listing: &Listing) -> Result<Network, Error> {
     let Cluster {
         client, project, ..
     } = cluster;
-    let networks = client.send(network::list(project)).await?;
+    let networks = networks::known(cluster).await?;
     let mut found = Network::default();
     let managed = networks.iter().filter(|one| one.is_managed_bridge());
     found.bridges = managed

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use domain_fleet::store::Progress;
+use domain_fleet::volume_scope::VolumeScope;
 use domain_spec::app::key;
 use domain_spec::stack::{self, StackSpec};
 use domain_spec::value::issue::{Issue, element};
@@ -96,7 +97,7 @@ impl SharedVolumes {
 
 /// Reads only the shared volumes of a stack.
 pub(crate) async fn volumes(cluster: &Cluster, stack: &str) -> Result<ObservedStack, Error> {
-    let all = observe::custom_volumes(cluster).await?;
+    let all = observe::custom_volumes(cluster, &VolumeScope::live(stack)).await?;
     let mut shared = SharedVolumes::of(&cluster.project, &all);
     Ok(ObservedStack {
         volumes: shared.by_stack.remove(stack).unwrap_or_default(),

@@ -83,9 +83,7 @@ impl Call {
     /// Whether the request has a query parameter or recursion level that the simulator doesn't support.
     pub(super) fn is_unsupported(&self) -> bool {
         let recursion = self.query.get("recursion").map(String::as_str);
-        let lists_volumes = self.path.last().is_some_and(|last| last == "volumes");
-        let is_known =
-            |key: &String| KNOWN.contains(&key.as_str()) || key == "filter" && lists_volumes;
+        let is_known = |key: &String| KNOWN.contains(&key.as_str());
         !self.query.keys().all(is_known) || !matches!(recursion, None | Some("0" | "1"))
     }
 

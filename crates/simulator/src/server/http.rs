@@ -22,7 +22,7 @@ use super::call::Call;
 use super::event::Filter;
 use super::fate::{Fate, FaultInjector, RequestView};
 use super::instance::{requested_key, sftp};
-use super::{Incus, Machine, route};
+use super::{Incus, Machine, cost, route};
 
 /// One socket or port of the server.
 #[derive(Clone)]
@@ -40,7 +40,10 @@ impl Listener {
     async fn route(&self, call: &Call) -> Answer {
         match &self.machine {
             Some(machine) => machine.answer(call).await,
-            None => route::answer(&self.incus, call).await,
+            None => {
+                cost::charge(&self.incus, call).await;
+                route::answer(&self.incus, call).await
+            }
         }
     }
 }

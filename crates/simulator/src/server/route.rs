@@ -183,7 +183,9 @@ async fn pools(incus: &Arc<Incus>, call: &Call, path: &[&str]) -> HandlerResult 
         (_, [pool, "volumes", "custom", name, below @ ..]) => {
             volume(incus, call, pool, name, below).await
         }
-        ("GET", [pool, "volumes"]) => root::list(incus, call, pool),
+        ("GET", [pool, "volumes", kind @ ("container" | "virtual-machine")]) => {
+            root::list(incus, call, pool, kind)
+        }
         ("GET", [_, "volumes", "container" | "virtual-machine", name]) => {
             root::get(incus, call, name)
         }

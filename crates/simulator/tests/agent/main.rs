@@ -14,6 +14,7 @@ mod autostart;
 mod first_apply;
 mod hardware;
 mod health;
+mod household;
 mod images;
 mod jobs;
 mod logs;

@@ -69,7 +69,7 @@ async fn an_agent_whose_reads_hang_loses_the_role_and_changes_nothing_afterwards
     let name = hung.clone();
     site.disturb(move |who, line| {
         if who == name && line.starts_with("GET /1.0/instances?") {
-            Fate::Late(seconds(6))
+            Fate::Late(seconds(600))
         } else {
             Fate::Answered
         }

@@ -323,6 +323,10 @@ impl Site {
         self.ask(&line, Value::Null).await;
     }
 
+    pub(crate) fn instances(&self) -> Vec<Instance> {
+        self.machines.instances()
+    }
+
     pub(crate) fn instances_of(&self, app: &str) -> Vec<Instance> {
         self.machines
             .instances()

@@ -30,6 +30,8 @@ impl Task {
         let always = |delay| (Some(delay), delay);
         let (on_success, on_failure) = match self {
             Self::Note { .. } => (None, backoff),
+            // A rollout follows a start that has failed.
+            Self::Start { .. } => (None, Duration::ZERO),
             // These wait after a success too, so that a crashing workload isn't restarted in a loop.
             Self::Resume { .. } | Self::Move { .. } | Self::Join(_) => always(backoff),
             Self::Restart { .. } => always(restarts::FLEET_PAUSE),
@@ -66,10 +68,23 @@ pub struct Pause {
 }
 
 impl Pause {
-    pub fn up_to(max: Duration) -> Self {
+    fn up_to(max: Duration) -> Self {
         Self {
             min: Duration::ZERO,
             max,
+        }
+    }
+
+    /// Returns the pause after a pass whose read `took` this time, so that a burst of events leaves Incus time for the
+    /// work. The first slow read is repeated at once, because it may only have waited for a dead member.
+    pub fn after_pass(took: Duration, wait: Duration, slow_reads: u32) -> Self {
+        match slow_reads {
+            0 => Self {
+                min: took.min(SHORT_PAUSE).min(wait),
+                max: wait,
+            },
+            1 => Self::up_to(Duration::ZERO),
+            _ => Self::after_slow_read(slow_reads - 1),
         }
     }
 
@@ -78,7 +93,7 @@ impl Pause {
         Self::up_to(RETRY_INTERVAL.min(SHORT_PAUSE * failures))
     }
 
-    /// Incus keeps working on a read that has timed out, so each early retry makes an overloaded member slower.
+    /// Each early read makes an overloaded member slower.
     pub fn after_slow_read(failures: u32) -> Self {
         let time =
             MAX_READ_PAUSE.min(SHORT_PAUSE * 2_u32.saturating_pow(failures.saturating_sub(1)));

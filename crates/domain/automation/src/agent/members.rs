@@ -13,6 +13,7 @@ use super::schedule::Schedule;
 use super::{Agent, RETRY_INTERVAL};
 
 /// A member counts as failed once the agent has seen it Offline for this long, without a failed read in between.
+/// The time of slow reads doesn't count.
 const OFFLINE_TIME: Duration = Duration::from_secs(30);
 
 /// After an orderly shutdown, apps without a `service.address` wait this long for their member. Their endpoints would
@@ -99,7 +100,8 @@ impl Agent {
                 _ if view.is_evacuated_and_silent(member) => SILENCE_TIMEOUT,
                 _ => continue,
             };
-            let mut is_off_for = |time| self.timers.has_lasted(format!("{name} is offline"), time);
+            let mut is_off_for =
+                |time| self.evidence.has_lasted(format!("{name} is offline"), time);
             let evidence =
                 domain_protection::recovery::fence(view, name).map(FenceRecord::evidence);
             if is_off_for(patience) || evidence.is_some() {

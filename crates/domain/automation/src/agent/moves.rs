@@ -1,5 +1,6 @@
 //! Chooses the acting agent's tasks that fail a unit over, or continue its move. A unit has one such task at a time.
 
+use domain_fleet::moves::Phase;
 use domain_fleet::operation::{self, Admission, Kind, Target};
 use domain_fleet::unit::Unit;
 use domain_fleet::view::FleetView;
@@ -10,6 +11,7 @@ use domain_workloads::rollout::policy::Limits;
 
 use super::Agent;
 use super::order::{Order, Task};
+use super::priority::Downtime;
 use super::schedule::{TaskKey, Version};
 
 impl Agent {
@@ -29,12 +31,28 @@ impl Agent {
                 if let Some((record, seen)) =
                     view.fleet.apps.get(&app).zip(view.apps.get(app.as_str()))
                 {
-                    self.check_stops(record, seen, &mut limits, view.now);
+                    self.check_stops(record, seen, &[], &mut limits, view.now);
                 }
             }
+            let moving = view.fleet.moves.get(&unit).map(|(_, record)| record);
+            let is_down = moving.map_or(task.is_some(), |record| {
+                record.owns_apps() || record.abandons() && record.phase == Phase::Copying
+            });
+            let downtime = if is_down {
+                Downtime::Start
+            } else {
+                Downtime::None
+            };
             let key = TaskKey::Move(unit);
             let order = self.order(&key, Version(String::new()), task);
-            (key, Order { limits, ..order })
+            (
+                key,
+                Order {
+                    limits,
+                    downtime,
+                    ..order
+                },
+            )
         };
         units.into_iter().map(order).collect()
     }
@@ -64,7 +82,9 @@ impl Agent {
             }
             Admission::TakeOver(_) | Admission::Wait(_) => return None,
         };
-        if !self.must_fail_over(view, &unit) {
+        // A slow read doesn't show that a member has failed, unless a person has confirmed that.
+        if !self.must_fail_over(view, &unit) || self.is_slow && failover::due(view, &unit).is_none()
+        {
             return has_move.then_some(Task::Move { unit });
         }
         if failover::is_first_attempt(view, &unit) {

@@ -3,27 +3,26 @@
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use domain_fleet::observation::{Observation, Status};
+use domain_fleet::observation::{Observation, Status, Workload};
 use domain_fleet::operation::{self, Kind, Rule, Target};
 use domain_fleet::store::rollout_record::{RolloutRecord, Stop, StopCause};
 use domain_fleet::store::{AppRecord, Fleet, Progress};
-use domain_fleet::unit::Unit;
 use domain_fleet::view::FleetView;
 use domain_protection::network_lease::fence;
 use domain_spec::app::{AppType, Strategy};
 use domain_spec::value::moment::Moment;
 use domain_workloads::networking::shared;
 use domain_workloads::rollout::Inputs;
-use domain_workloads::rollout::grace::Grace;
 use domain_workloads::rollout::phase::{self, Phase};
 use domain_workloads::rollout::policy::{Limits, Policy, Scope, skipped_places};
 use domain_workloads::service::routes;
 use domain_workloads::stack::hosts;
 
-use super::Agent;
+use super::priority::Downtime;
 use super::schedule::{TaskKey, Version};
 use super::stops::{Restart, presumed_crash, restart};
-use crate::agent::tasks::PendingJoin;
+pub use super::task::Task;
+use super::{Agent, boot};
 
 /// How long the start of a guarded workload waits for its member to hold the lease.
 const LEASE_WAIT: Duration = Duration::from_secs(45);
@@ -37,6 +36,7 @@ pub struct Order {
     /// How long the agent waits before it runs the task again after a failure.
     pub backoff: Duration,
     pub limits: Limits,
+    pub(super) downtime: Downtime,
     pub(super) is_held: bool,
     /// Whether the app needs no task now, and is not on hold.
     pub(super) is_idle: bool,
@@ -54,69 +54,6 @@ impl Order {
         );
         self.is_held || is_urgent && running == Scope::Declared
     }
-}
-
-#[derive(Debug, Clone)]
-pub enum Task {
-    /// Writes a rollout record that says who has stopped a workload, or which workload must move.
-    Note {
-        record: Box<AppRecord>,
-        work: Box<RolloutRecord>,
-    },
-    /// Executes the steps of a rollout or removal.
-    Resume {
-        record: Box<AppRecord>,
-        scope: Scope,
-    },
-    /// Writes a rollout record that counts the restart, and then restarts an unhealthy workload.
-    Restart {
-        record: Box<AppRecord>,
-        work: Box<RolloutRecord>,
-        workload: String,
-        /// The time after which the workload is killed.
-        grace: Grace,
-    },
-    /// Repairs the hosts files of a stack.
-    SyncHosts {
-        stack: String,
-    },
-    /// Repairs the hosts files on a private network.
-    SyncNames(String),
-    /// Repairs and probes the tunnels of a private network.
-    CheckNetwork(String),
-    /// Continues a move that its process has abandoned.
-    Move {
-        unit: Unit,
-    },
-    /// Does a duty for the data of an app or a stack.
-    Protect {
-        unit: Unit,
-        duty: domain_protection::duty::Duty,
-    },
-    /// Forgets the copies whose volumes are gone.
-    CheckCopies,
-    SetAutostart(Vec<domain_protection::autostart::Change>),
-    /// Joins a machine once it is ready.
-    Join(Box<PendingJoin>),
-    /// Stores the record of a rolling reboot, if members need one.
-    BeginReboot,
-    /// Continues a rolling reboot that no other process works on.
-    ContinueReboot,
-    /// Marks the workloads that a shutdown has stopped, and deletes its record.
-    EndShutdown(Vec<domain_protection::autostart::Change>),
-    /// Looks up the digests of images.
-    LookUp(Vec<domain_fleet::store::lookup::Lookup>),
-    /// Takes one step of an automatic update.
-    Update {
-        record: Box<AppRecord>,
-        step: crate::update::Step,
-    },
-    /// Follows the current run of a `homelab_job`, or else begins the one that its schedule asks for.
-    Run(String),
-    /// Adds events to the history.
-    Log {
-        events: Vec<domain_fleet::store::history::Event>,
-    },
 }
 
 impl Agent {
@@ -181,6 +118,7 @@ impl Agent {
             backoff: self.schedule.backoff(key, &version),
             version,
             limits: Limits::default(),
+            downtime: Downtime::None,
             is_held: false,
             is_idle: false,
         }
@@ -230,7 +168,9 @@ impl Agent {
             }
         }
         if let Some(spec) = record.spec() {
-            limits.fail_over_if_unserved(spec, seen);
+            if !self.is_slow {
+                limits.fail_over_if_unserved(spec, seen);
+            }
             let may_return = |member: &String| {
                 self.booting.contains(member)
                     || spec.address().is_none() && self.rebooting.contains(member)
@@ -239,7 +179,13 @@ impl Agent {
                 .failed
                 .retain(|member| !may_return(member) || limits.fenced.contains_key(member));
         }
-        let noted = self.check_stops(record, seen, &mut limits, view.now);
+        let (key, version) = (
+            TaskKey::App(app.to_owned()),
+            Version(record.revision().to_string()),
+        );
+        let mut booted = self.booted(record, seen);
+        booted.retain(|_| !is_held && self.schedule.runs(&key, &version) == 0);
+        let noted = self.check_stops(record, seen, &booted, &mut limits, view.now);
         // A workload that starts cut off gets no address from DHCP.
         for name in fence::closed_at_start(view, app, &self.hearing) {
             if limits.may_start.contains_key(name)
@@ -250,29 +196,46 @@ impl Agent {
                 limits.may_start.remove(name);
             }
         }
+        let workloads = boot::due(record, seen, &booted, &limits, view.now);
         let task = match noted {
             Some(work) => Some(Task::Note {
                 record: Box::new(record.clone()),
                 work: Box::new(work),
             }),
             None if is_held || shared::awaited_owner(record, view).is_some() => None,
+            None if !workloads.is_empty() => Some(Task::Start {
+                record: Box::new(record.clone()),
+                workloads,
+            }),
             None => self.resume(view, app, record, seen, &limits),
         };
-        let version = Version(record.revision().to_string());
+        let is_degraded = |scope| {
+            Assessment::of(scope, record, seen, &limits, view.now)
+                .is_some_and(|one| one.is_degraded)
+        };
+        let downtime = match &task {
+            _ if !booted.is_empty() => Downtime::Start,
+            Some(Task::Resume { scope, .. }) if !record.is_destroyed() && is_degraded(*scope) => {
+                Downtime::Repair
+            }
+            _ => Downtime::None,
+        };
         Some(Order {
             limits,
+            downtime,
             is_held,
             is_idle: !is_held && task.is_none() && shared::awaited_owner(record, view).is_none(),
-            ..self.order(&TaskKey::App(app.to_owned()), version, task)
+            ..self.order(&key, version, task)
         })
     }
 
     /// Adds to `limits` the stopped workloads that the agent may restart. If the rollout record doesn't list a
-    /// workload's stop yet, returns a copy of the record with that stop added.
+    /// workload's stop yet, returns a copy of the record with that stop added. The `booted` workloads need no record.
     pub(super) fn check_stops(
         &mut self,
         record: &AppRecord,
         seen: &Observation,
+        booted: &[&Workload],
         limits: &mut Limits,
         now: Moment,
     ) -> Option<RolloutRecord> {
@@ -288,6 +251,16 @@ impl Agent {
             .filter(|one| one.status == Status::Stopped);
         for workload in stopped.filter(|one| !record.work.is_pending_delete(one)) {
             let (name, start) = (&workload.name, &workload.started_at);
+            if booted.contains(&workload) {
+                let fact = format!("no event says who stopped {name} after {start}");
+                if self
+                    .timers
+                    .has_lasted(fact, self.stops.boot_delay(workload))
+                {
+                    limits.may_start.insert(name.clone(), start.clone());
+                }
+                continue;
+            }
             let recorded = record.work.stop_of(workload);
             let heard = self.stops.of(workload, revision).or_else(|| {
                 let delay = presumed_crash(spec, workload, seen, &record.work, now)

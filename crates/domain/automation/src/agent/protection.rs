@@ -1,7 +1,8 @@
 //! Chooses the acting agent's tasks that protect data. None of them shares a key with the repairs of an app.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use domain_fleet::data::Activity;
 use domain_fleet::operation::{self, Kind, Target};
 use domain_fleet::unit::Unit;
 use domain_fleet::view::{self, FleetView};
@@ -9,9 +10,9 @@ use domain_protection::duty::{self, Duty};
 use domain_protection::{restore_test, snapshot};
 use domain_spec::value::moment::Moment;
 
-use super::Agent;
 use super::order::Task;
 use super::schedule::TaskKey;
+use super::{Agent, stagger};
 
 /// A task's key, its version, and the work to start.
 pub(super) type KeyedTask = (TaskKey, String, Option<Task>);
@@ -26,12 +27,10 @@ impl Agent {
         )];
         // One backup at a time in each repository. Two `restic init` would overwrite each other's keys.
         let mut backups: BTreeMap<&String, Vec<(Moment, Unit)>> = BTreeMap::new();
-        for unit in view
-            .fleet
-            .protected_units()
-            .into_iter()
-            .filter(|unit| duty::is_own(view, unit))
-        {
+        let mut units = view.fleet.protected_units();
+        units.retain(|unit| duty::is_own(view, unit));
+        let copy_begins = copy_begins(view, &units);
+        for unit in units.iter().cloned() {
             let task = |duty| Task::Protect {
                 unit: unit.clone(),
                 duty,
@@ -67,7 +66,8 @@ impl Agent {
             let may_run = duty::check_in_place(view, &unit).is_ok()
                 || moving.is_some_and(|(_, moving)| moving.lets_round_finish(view.now));
             if view.fleet.standby(&unit).is_some() && may_run {
-                let is_due = duty::next_copy(view, &unit)
+                let is_due = copy_begins
+                    .get(&unit)
                     .is_some_and(|at| self.timers.has_elapsed(at.since(view.now)));
                 // End a round whose target has failed. Incus would let it hang for minutes.
                 let state = record
@@ -176,4 +176,21 @@ impl Agent {
             )
         })
     }
+}
+
+/// Returns when the next copy of each unit begins.
+fn copy_begins<'a>(view: &FleetView<'_>, units: &'a BTreeSet<Unit>) -> BTreeMap<&'a Unit, Moment> {
+    let copy = |unit| {
+        // The delay after a failure stays as it is.
+        let record = view.fleet.data_of(unit);
+        let has_failed = record.is_some_and(|record| record.failures.contains_key(&Activity::Copy));
+        let every = view.fleet.standby(unit)?.every();
+        Some((unit, duty::next_copy(view, unit)?, every, has_failed))
+    };
+    let (failed, others): (Vec<_>, Vec<_>) = units.iter().filter_map(copy).partition(|one| one.3);
+    let begins = stagger::begins(&Vec::from_iter(others.iter().map(|one| (one.1, one.2))));
+    let others = others.iter().map(|one| one.0).zip(begins);
+    others
+        .chain(failed.iter().map(|one| (one.0, one.1)))
+        .collect()
 }

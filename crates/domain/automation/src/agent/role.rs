@@ -29,12 +29,12 @@ pub enum Role {
     Claim(LeadRecord),
 }
 
-/// `rebooting` is the member that a rolling reboot is taking down.
+/// `rebooting` is the member that a rolling reboot is taking down. `is_slow` says whether the read was slow.
 pub(super) fn role(
     agents: &Agents<'_>,
     own: &Workload,
     rebooting: Option<&str>,
-    timers: &mut Timers,
+    (timers, is_slow): (&mut Timers, bool),
     now: Moment,
 ) -> Role {
     if !own.ever_started || own.status != Status::Running {
@@ -81,6 +81,9 @@ pub(super) fn role(
         return Role::Follow;
     }
     let before = agents.seen.workload(&lead.instance);
+    if is_slow && before.is_some_and(|before| !before.status.is_reachable()) {
+        return Role::Follow;
+    }
     if before.is_some_and(|before| agents.is_on_trial(before) && before.spec != own.spec) {
         claim(own, Some(agents.record.revision()))
     } else {

@@ -10,7 +10,7 @@ use super::timers::Timers;
 /// The retry delays in seconds for a task that didn't finish its work. All further retries use the last delay.
 const BACKOFF: [u64; 6] = [2, 10, 30, 60, 120, 300];
 
-/// Identifies a task. Tasks with different keys run concurrently, and never delay each other.
+/// Identifies a task. Tasks with different keys may run concurrently.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TaskKey {
     /// The rollouts and repairs of an app.
@@ -59,23 +59,6 @@ pub enum TaskKey {
     Run(String),
 }
 
-/// A class of tasks that can run for hours. Each class gets only a part of the agent's tasks, so it never delays a repair.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Background {
-    Transfer,
-    Run,
-}
-
-impl TaskKey {
-    pub fn background(&self) -> Option<Background> {
-        match self {
-            Self::Copy(_) | Self::Backup(_) => Some(Background::Transfer),
-            Self::Run(_) => Some(Background::Run),
-            _ => None,
-        }
-    }
-}
-
 /// The result of a task.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Action {
@@ -90,7 +73,7 @@ pub enum Action {
 pub struct Version(pub(crate) String);
 
 #[derive(Debug, Default)]
-pub struct Schedule(BTreeMap<TaskKey, Requeued>);
+pub(super) struct Schedule(BTreeMap<TaskKey, Requeued>);
 
 #[derive(Debug)]
 struct Requeued {
@@ -103,9 +86,15 @@ struct Requeued {
 
 impl Schedule {
     /// Records the result of a task.
-    pub fn finish(&mut self, key: TaskKey, version: Version, action: Action, uptime: Duration) {
+    pub(super) fn finish(
+        &mut self,
+        key: TaskKey,
+        version: Version,
+        action: Action,
+        uptime: Duration,
+    ) {
         if let Action::Requeue(delay) = action {
-            let runs = self.get(&key, &version).map_or(0, |last| last.runs) + 1;
+            let runs = self.runs(&key, &version) + 1;
             self.0.insert(
                 key,
                 Requeued {
@@ -125,8 +114,13 @@ impl Schedule {
 
     /// Returns the delay to apply if the task's next run fails. The delay grows with each run.
     pub(super) fn backoff(&self, key: &TaskKey, version: &Version) -> Duration {
-        let runs = self.get(key, version).map_or(0, |last| last.runs);
+        let runs = self.runs(key, version);
         Duration::from_secs(BACKOFF[runs.min(BACKOFF.len() - 1)])
+    }
+
+    /// Returns how often the task has asked for a delay with these inputs.
+    pub(super) fn runs(&self, key: &TaskKey, version: &Version) -> usize {
+        self.get(key, version).map_or(0, |last| last.runs)
     }
 
     pub(super) fn reset(&mut self, key: &TaskKey) {

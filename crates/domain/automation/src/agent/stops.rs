@@ -3,17 +3,18 @@
 //! | stopped by | stateless app | exclusive app |
 //! |---|---|---|
 //! | itself | at once | at once |
-//! | the shutdown or power cut of its member | at once | if Incus hasn't started it after 30 s |
+//! | the shutdown or power cut of its member | at once | at once with a standby; otherwise if Incus hasn't started it after 30 s |
 //! | a person | after ten minutes | never: the person may be restoring its data |
 //! | unknown | at once | never, unless it has shares or is in a stack, and has just booted |
 //!
 //! An agent that a person has stopped restarts at once, because the addresses and leases of its member's apps need it.
 
 use core::time::Duration;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use domain_fleet::observation::{Observation, Workload};
+use domain_fleet::observation::{Observation, Status, Workload};
 use domain_fleet::store::rollout_record::{RolloutRecord, Stop, StopCause};
+use domain_fleet::view::FleetView;
 use domain_spec::app::device::is_true;
 use domain_spec::app::{AppSpec, AppType, Strategy};
 use domain_spec::value::moment::Moment;
@@ -24,6 +25,9 @@ const MANUAL_STOP_DELAY: Duration = Duration::from_secs(600);
 /// How long the agent waits for the Incus event that says who stopped a workload. The instance list can show the stop
 /// before the event arrives. A restarting workload is also briefly listed as stopped.
 const STOP_EVENT_DELAY: Duration = Duration::from_secs(10);
+
+/// After a boot, a second read shows that a workload was not just being stopped.
+const SECOND_READ_DELAY: Duration = Duration::from_secs(1);
 
 /// For this long after a member boots, the agent treats an unexplained stop of a stack's workload as a crash.
 const BOOT_WINDOW: Duration = Duration::from_secs(600);
@@ -37,39 +41,65 @@ const AUTORESTART_KEYS: [&str; 2] = ["boot.autorestart", "user.healthcheck.enabl
 
 /// The cause and time of each instance's stop, according to Incus events.
 #[derive(Debug, Default)]
-pub struct Stops(BTreeMap<String, (StopCause, Moment)>);
+pub struct Stops {
+    events: BTreeMap<String, (StopCause, Moment)>,
+    /// The workloads that this agent has seen running since their member last answered again.
+    seen_running: BTreeSet<String>,
+}
 
 impl Stops {
     /// Records a stop event. `requestor` is the client that requested the stop, if any.
     pub fn record_stop(&mut self, instance: &str, requestor: Option<String>, now: Moment) {
         // Incus can send two events for one stop. If only one names the requestor, keep that event.
         let is_known = self
-            .0
+            .events
             .get(instance)
             .is_some_and(|(_, at)| now.since(*at) < STOP_EVENT_DELAY);
         if requestor.is_some() || !is_known {
             let by = requestor.map_or(StopCause::Itself, StopCause::Person);
-            self.0.insert(instance.to_owned(), (by, now));
+            self.events.insert(instance.to_owned(), (by, now));
         }
     }
 
     /// Forgets the stop of an instance that runs again or was deleted.
     pub fn forget(&mut self, instance: &str) {
-        self.0.remove(instance);
+        self.events.remove(instance);
     }
 
     /// Forgets all crashes. Call this if Incus events were lost: they may have reported stops by a person.
     pub fn forget_crashes(&mut self) {
-        self.0.retain(|_, (by, _)| *by != StopCause::Itself);
+        self.events.retain(|_, (by, _)| *by != StopCause::Itself);
+    }
+
+    /// Notes which workloads run.
+    pub(super) fn observe(&mut self, view: &FleetView<'_>) {
+        let workloads = view.apps.values().flat_map(|seen| &seen.workloads);
+        let has_run = |one: &&Workload| {
+            one.status == Status::Running
+                || one.status.is_reachable() && self.seen_running.contains(&one.name)
+        };
+        self.seen_running = workloads
+            .filter(has_run)
+            .map(|one| one.name.clone())
+            .collect();
+    }
+
+    /// Returns how long a workload must seem to have missed its autostart. For a moment, a person's stop looks the same.
+    pub(super) fn boot_delay(&self, workload: &Workload) -> Duration {
+        if self.seen_running.contains(&workload.name) {
+            STOP_EVENT_DELAY
+        } else {
+            SECOND_READ_DELAY
+        }
     }
 
     /// Whether an instance has stopped without a request to Incus.
     pub(super) fn has_no_requestor(&self, instance: &str) -> bool {
-        matches!(self.0.get(instance), Some((StopCause::Itself, _)))
+        matches!(self.events.get(instance), Some((StopCause::Itself, _)))
     }
 
     pub(super) fn of(&self, workload: &Workload, revision: u64) -> Option<Stop> {
-        let (by, at) = self.0.get(&workload.name)?.clone();
+        let (by, at) = self.events.get(&workload.name)?.clone();
         let start = workload.started_at.clone();
         Some(Stop {
             by,

@@ -89,7 +89,7 @@ impl Agent {
     ) -> bool {
         run.is_none_or(|run| {
             let counter = view.fleet.runs.get(run).map(|run| run.counter);
-            self.timers.has_lasted(
+            self.evidence.has_lasted(
                 format!("{work} by {run} is at {counter:?}"),
                 HEARTBEAT_TIMEOUT,
             )

@@ -20,6 +20,11 @@ impl Timers {
         (self.uptime, self.next) = (uptime, Duration::MAX);
     }
 
+    /// Begins a pass, `elapsed` after the last one.
+    pub(super) fn advance(&mut self, elapsed: Duration) {
+        self.begin_pass(self.uptime + elapsed);
+    }
+
     /// Records that `fact` holds now, and returns whether it has held for `time`.
     pub(super) fn has_lasted(&mut self, fact: String, time: Duration) -> bool {
         let since = self.before.get(&fact).copied().unwrap_or(self.uptime);

@@ -6,6 +6,8 @@
 pub mod loan;
 mod retention;
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use crate::data::point::{Point, PointKind};
@@ -19,6 +21,10 @@ pub struct StandbyState {
     pub copy: VolumeCopy,
     /// Whether a refresh may be running. A refresh that hangs can resume minutes later.
     pub is_refreshing: bool,
+    /// The images that the standby has unpacked for this set, each as `POOL/FINGERPRINT`. A new set may be on a new
+    /// machine with an old name.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub unpacked: BTreeSet<String>,
 }
 
 /// The names of the snapshots of a live volume and of its copy, oldest first.
@@ -105,9 +111,10 @@ impl DataRecord {
                 && lists.iter().all(SnapshotLists::begin_alike)
                 && self.newest(PointKind::Copy).any(|one| one.set == set)
         };
-        let id = state
-            .filter(is_safe)
-            .map_or(point.id.clone(), |state| state.copy.id);
+        let (id, unpacked) = state.filter(is_safe).map_or_else(
+            || (point.id.clone(), BTreeSet::new()),
+            |state| (state.copy.id, state.unpacked),
+        );
         // The last set has never been complete, so it may go before the new one is.
         self.incomplete_set = set.filter(|set| {
             *set != id && self.points.iter().all(|one| one.set.as_ref() != Some(set))
@@ -123,10 +130,25 @@ impl DataRecord {
         self.standby = Some(StandbyState {
             copy: copy.clone(),
             is_refreshing: true,
+            unpacked,
         });
         self.pending
             .extend(point.snapshot.clone().map(|name| (PointKind::Copy, name)));
         copy
+    }
+
+    /// Returns the images that the standby has unpacked for `set`.
+    pub fn unpacked(&self, set: &str) -> BTreeSet<String> {
+        let state = self.standby.as_ref().filter(|state| state.copy.id == set);
+        state
+            .map(|state| state.unpacked.clone())
+            .unwrap_or_default()
+    }
+
+    pub fn record_unpacked(&mut self, set: &str, images: &BTreeSet<String>) {
+        if let Some(state) = self.standby.as_mut().filter(|state| state.copy.id == set) {
+            state.unpacked.clone_from(images);
+        }
     }
 
     pub fn lists_copy(&self, snapshot: &str) -> bool {

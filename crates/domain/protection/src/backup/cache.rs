@@ -1,13 +1,11 @@
 //! The volume in which restic keeps the index and the trees of its repository between two backups. They are encrypted.
 
 use domain_fleet::unit::Unit;
-use domain_fleet::volume_copy::{DATA_OF, ROLE, Role, StoredVolume, VolumeCopy, is_cache};
+use domain_fleet::volume_copy::{DATA_OF, ROLE, Role, StoredVolume, cache_name, is_cache};
 use domain_spec::app::key;
-use domain_spec::service::stable_hash;
 
 /// Returns the cache of a unit in a pool of `member`.
 pub fn volume(unit: &Unit, project: &str, pool: &str, member: &str) -> StoredVolume {
-    let id = format!("{:08x}", stable_hash(&format!("{project}/{unit}")));
     let keys = [
         (ROLE, Role::Cache.as_str()),
         (DATA_OF, &unit.key()),
@@ -15,7 +13,7 @@ pub fn volume(unit: &Unit, project: &str, pool: &str, member: &str) -> StoredVol
     ];
     StoredVolume {
         pool: pool.to_owned(),
-        name: VolumeCopy::prefix(Role::Cache, &id) + "0",
+        name: cache_name(unit, project),
         member: member.to_owned(),
         config: keys
             .map(|(key, value)| (key.to_owned(), value.to_owned()))

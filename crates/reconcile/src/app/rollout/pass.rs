@@ -10,7 +10,7 @@ mod suspend;
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
-use domain_fleet::observation::{Observation, Workload};
+use domain_fleet::observation::{Observation, ObservedVolume, Workload};
 use domain_spec::value::moment::Moment;
 use domain_workloads::rollout::memory::Memory;
 use domain_workloads::rollout::policy::{Limits, Policy, skipped_places};
@@ -67,6 +67,8 @@ pub(super) struct Passes<'r, 'a> {
     hosts: hosts::Hosts,
     records: record::Attempts,
     addresses: Addresses,
+    /// The volumes of the last pass, if all workloads ran then, and no step has changed a workload or a volume since.
+    volumes: Option<Vec<ObservedVolume>>,
     /// The names of the workloads whose create operation in Incus is known to have ended.
     created: BTreeSet<String>,
     /// The errors of failed creates, by instance name.
@@ -143,6 +145,7 @@ impl<'r, 'a> Passes<'r, 'a> {
             hosts: hosts::Hosts::default(),
             records: record::Attempts::default(),
             addresses: Addresses::new(),
+            volumes: None,
             created: BTreeSet::new(),
             create_errors: BTreeMap::new(),
             rollout,

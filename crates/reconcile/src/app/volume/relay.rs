@@ -4,7 +4,7 @@
 use domain_fleet::root_disk::carrier::is_root_disk;
 use domain_spec::app::device::is_true;
 use incus::storage::copy;
-use incus::storage::volume::{self, Volume};
+use incus::storage::volume::{self, Volume, VolumeName};
 use incus::{instance, server};
 
 use super::Location;
@@ -31,9 +31,9 @@ pub(crate) async fn sftp_location<'a>(
     };
     let volumes = cluster
         .client
-        .send(volume::list_of(&cluster.project, at.pool))
+        .send(volume::names(&cluster.project, at.pool))
         .await?;
-    let is_namesake = |one: &Volume| one.name == at.name && one.location != member;
+    let is_namesake = |one: &VolumeName| one.name == at.name && one.member != member;
     if !volumes.iter().any(is_namesake) {
         return Ok(Some(Location { member: None, ..at }));
     }

@@ -16,7 +16,7 @@ use crate::server::state::{Config, Key, State};
 pub(in crate::server) struct Volume {
     /// Identifies the volume for running operations, even if its name is changed or reused meanwhile.
     pub(super) id: u64,
-    pub(super) pool: String,
+    pub(in crate::server) pool: String,
     pub(in crate::server) name: String,
     /// The member that stores the volume. Empty if all members share the pool.
     pub(in crate::server) location: String,
@@ -60,7 +60,7 @@ pub(in crate::server) struct Data {
 
 /// Where a volume is, or will be. No two volumes have the same place.
 pub(super) struct Place {
-    pub(super) pool: String,
+    pub(in crate::server) pool: String,
     pub(super) project: String,
     pub(super) location: String,
     pub(super) name: String,

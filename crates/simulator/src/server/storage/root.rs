@@ -66,22 +66,13 @@ impl State {
     }
 }
 
-/// Lists the volumes of a pool. The only known filter is `config.KEY eq .*SUFFIX`.
-pub(in crate::server) fn list(incus: &Incus, call: &Call, pool: &str) -> HandlerResult {
-    let filter = call
-        .query
-        .get("filter")
-        .and_then(|filter| filter.strip_prefix("config.")?.split_once(" eq .*"));
-    let (key, suffix) = filter.ok_or_else(|| ApiError::new(400, "Invalid filter"))?;
+/// Lists the volumes of the instances of one type.
+pub(in crate::server) fn list(incus: &Incus, call: &Call, pool: &str, kind: &str) -> HandlerResult {
     let state = incus.state();
-    let listed = state.volumes.iter().filter(|one| {
-        one.pool == pool
-            && one.project == call.project()
-            && one
-                .config
-                .get(key)
-                .is_some_and(|value| value.ends_with(suffix))
-    });
+    let listed = state
+        .volumes
+        .iter()
+        .filter(|one| one.pool == pool && one.project == call.project() && one.kind == kind);
     Ok(Answer::sync(&Vec::from_iter(
         listed.map(|one| one.shown(&state)),
     )))

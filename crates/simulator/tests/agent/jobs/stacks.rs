@@ -176,7 +176,7 @@ fn a_job_does_not_start_cut_off_while_its_agent_is_slow() {
             }
             match &slow {
                 Some((agent, end)) if agent == who && is_read && Instant::now() < *end => {
-                    Fate::Late(seconds(6))
+                    Fate::Late(*end - Instant::now())
                 }
                 _ => Fate::Answered,
             }

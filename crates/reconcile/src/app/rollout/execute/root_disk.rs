@@ -56,8 +56,8 @@ pub(super) fn create<'a>(
 /// Fails if a workload from the image would take the place of a disk that exists, or has existed.
 async fn check_is_first(Template { fence, spec, .. }: &Template<'_>) -> Result<(), Error> {
     let fleet = store::read_fleet(fence.cluster()).await?;
-    let stored = observe::stored::read(fence.cluster()).await?;
     let name = spec.volume_name(&Place::FIRST, ROOT_DISK);
+    let stored = observe::stored::of_volume(fence.cluster(), &name).await?;
     survivors::check_may_create(&fleet, &name, &stored, Creator::Rollout)
         .map_err(Error::refused)?;
     if let Some(disk) = stored.iter().find(|one| one.name == name) {

@@ -43,6 +43,10 @@ impl Passes<'_, '_> {
         {
             return Err(Error::Store(StoreError::RecordTaken { app: self.app() }));
         }
+        let is_stamp =
+            |step: &Step| matches!(step, Step::StampHealthy { .. } | Step::ClearHealthy { .. });
+        self.volumes
+            .take_if(|_| !decision.steps.iter().all(is_stamp));
         let results = self
             .run_lanes(lanes(&decision.steps, observation), observation)
             .await;

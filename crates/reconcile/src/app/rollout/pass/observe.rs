@@ -9,7 +9,7 @@ use domain_fleet::store::rollout_record::{RolloutRecord, WorkloadRecord};
 use domain_workloads::preflight::{is_exclusive, occupied_members};
 use domain_workloads::rollout::phase::Phase;
 use domain_workloads::rollout::silence::SilentMembers;
-use domain_workloads::rollout::{Inputs, PROBE_INTERVAL};
+use domain_workloads::rollout::{Inputs, PROBE_INTERVAL, has_every_workload};
 use tokio::time::{Instant, sleep};
 
 use super::{Goal, Passes};
@@ -40,7 +40,7 @@ impl Passes<'_, '_> {
             }
             Goal::Removed(removal) => removal.observe(self.rollout).await,
         };
-        let (listing, observation) = match read {
+        let (_, observation) = match read {
             Ok(read) => read,
             Err(error) if self.deadline().is_expired() => return Err(error),
             Err(error) => return self.retries.backoff(error).await.map(|()| None),
@@ -48,8 +48,7 @@ impl Passes<'_, '_> {
         self.retries.reset();
         if let Some(agent) = self.rollout.context.agent() {
             let own_member = agent.own.member.as_deref();
-            // Only the listing counts, as in the agent's own pass. A pool may always need longer to list its volumes.
-            if validate_read(listing.latency, &observation.members, own_member).is_err() {
+            if validate_read(&observation.members, own_member).is_err() {
                 let (app, pause) = (&self.rollout.spec.name, sleep(PROBE_INTERVAL));
                 self.rollout
                     .deadline()
@@ -81,9 +80,18 @@ impl Passes<'_, '_> {
         observation.architecture.clone_from(&target.architecture);
         target.facts.annotate(spec, &mut observation);
         crate::app::hardware::annotate(cluster, spec, &target.facts, &mut observation).await;
-        if spec.has_data() {
-            observation.volumes = observe::volumes(cluster, &spec.name).await?;
-        }
+        // A trial has a pass each second. It only waits and stamps, so it needs no new facts about volumes and members.
+        let is_placed = has_every_workload(spec, &observation)
+            && self.rollout.work.relocations.is_empty()
+            && observation
+                .workloads
+                .iter()
+                .all(|one| one.status == Status::Running);
+        observation.volumes = match self.volumes.take().filter(|_| is_placed) {
+            Some(volumes) => volumes,
+            None if spec.has_data() => observe::volumes(cluster, &spec.name).await?,
+            None => Vec::new(),
+        };
         if self.may_be_outdated(&observation) {
             Box::pin(lifecycle::check_not_outdated(cluster, &spec.name)).await?;
             // The agent may have renamed the outdated volumes since the first list.
@@ -94,9 +102,10 @@ impl Passes<'_, '_> {
             let declared = spec.volumes.get(&seen.volume);
             declared.and_then(|declared| cluster.pool_of(declared)) != Some(seen.pool.as_str())
         });
-        if is_exclusive(spec) {
-            // Other apps may have taken host ports or addresses since the last pass, so read `Facts` again.
-            let facts = preflight::facts(cluster).await?;
+        self.volumes = is_placed.then(|| observation.volumes.clone());
+        if is_exclusive(spec) && !is_placed {
+            // Other apps may have taken host ports or addresses since the last pass.
+            let facts = preflight::with_current_instances(cluster, &target.facts).await?;
             observation.occupied = occupied_members(spec, &facts, &observation);
         }
         let inputs = Inputs::new(spec, &observation, &self.rollout.work, clock::now());

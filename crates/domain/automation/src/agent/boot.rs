@@ -1,0 +1,69 @@
+//! Finds the workloads that the agent starts after a boot of their member, in place of Incus.
+//!
+//! A boot is no crash. These workloads need no rollout, no record and no trial, as if Incus had started them.
+//! If a start fails, a rollout takes over and reports the cause.
+
+use domain_fleet::observation::{Observation, Workload};
+use domain_fleet::store::rollout_record::StopCause;
+use domain_fleet::store::{AppRecord, Progress};
+use domain_spec::value::moment::Moment;
+use domain_workloads::rollout::Inputs;
+use domain_workloads::rollout::policy::{Limits, Policy, Scope};
+use domain_workloads::rollout::slot::{self, Slot};
+
+use super::Agent;
+
+impl Agent {
+    /// Returns the workloads that ran until their member went down, and need only a start.
+    pub(super) fn booted<'a>(
+        &self,
+        record: &AppRecord,
+        seen: &'a Observation,
+    ) -> Vec<&'a Workload> {
+        // A share and the network of another app need steps around the start.
+        let is_plain = record.progress() == Progress::Done
+            && !record.must_stay_off()
+            && record.network_of().is_none()
+            && record.spec().is_some_and(|spec| !spec.has_shares());
+        let has_booted = |one: &&Workload| {
+            let heard = self.stops.of(one, record.revision());
+            let stop = record.work.stop_of(one).or(heard.as_ref());
+            let mut others = seen.workloads.iter().filter(|other| other.name != one.name);
+            seen.missed_autostart.contains(&one.name)
+                && seen.started_by_agent.contains(&one.name)
+                && stop.is_none_or(|stop| stop.by == StopCause::Itself)
+                && !one.released
+                && !record.work.is_pending_delete(one)
+                && !one
+                    .member
+                    .iter()
+                    .any(|member| record.stale_members.contains(member))
+                && others.all(|other| other.place != one.place)
+        };
+        let workloads = seen.workloads.iter().filter(|_| is_plain);
+        workloads.filter(has_booted).collect()
+    }
+}
+
+/// Returns the names of the `booted` workloads that a rollout would start now.
+pub(super) fn due(
+    record: &AppRecord,
+    seen: &Observation,
+    booted: &[&Workload],
+    limits: &Limits,
+    now: Moment,
+) -> Vec<String> {
+    let Some(spec) = record.spec().filter(|_| !booted.is_empty()) else {
+        return Vec::new();
+    };
+    let (work, scope) = (record.current_work(), Scope::Declared);
+    let inputs = Inputs::new(spec, seen, &work, now).with_policy(Policy::Agent { scope, limits });
+    let start = |(_, slot)| match slot {
+        Slot::Stopped {
+            workload,
+            served: true,
+        } if booted.contains(&workload) => Some(workload.name.clone()),
+        _ => None,
+    };
+    slot::all(&inputs).into_iter().filter_map(start).collect()
+}

@@ -1,0 +1,234 @@
+//! Decides which of the due tasks begin now, so that Incus works on the most urgent ones.
+//!
+//! | task | begins |
+//! |---|---|
+//! | a failover, a move, a thaw, the repair of an app that is down, hosts files, records | at once |
+//! | a start after a boot | while its member has fewer than [`STARTS_PER_MEMBER`] |
+//! | another repair | when no app waits for a failover, or for its start after a boot |
+//! | a copy, a backup, a restore test, an update | when no app waits at all, [`BACKGROUND_TASKS`] at a time |
+//!
+//! A task that has begun is never interrupted for another one.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use domain_fleet::moves::Phase;
+use domain_fleet::view::FleetView;
+use domain_protection::duty::{self, Duty};
+
+use super::Agent;
+use super::order::{Order, Task};
+use super::schedule::TaskKey;
+
+const STARTS_PER_MEMBER: usize = 4;
+
+const BACKGROUND_TASKS: usize = 2;
+
+/// A background task that runs for longer mostly transfers data, and no longer counts as one of [`BACKGROUND_TASKS`].
+/// Otherwise two first copies of large volumes would hold up all others for hours.
+const SHORT_TASK: Duration = Duration::from_secs(30);
+
+/// The limit for the background tasks, the runs of jobs and the other tasks, each. Urgent tasks have none.
+const MAX_TASKS: usize = 16;
+
+/// How an app that is down affects other work. It does so only in its first attempts, and only for a limited time, so
+/// that an app which can never start doesn't end the copies of the others.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Downtime {
+    #[default]
+    None,
+    /// A workload is stopped or lost. Background work waits.
+    Repair,
+    /// The app waits for a failover, a move, or its start after a boot. Other repairs wait too.
+    Start,
+}
+
+impl Downtime {
+    /// The first attempt at a failover may come before the lease has ended.
+    fn attempts(self) -> usize {
+        if self == Self::Start { 3 } else { 1 }
+    }
+
+    fn patience(self) -> Duration {
+        Duration::from_secs(match self {
+            Self::None | Self::Repair => 60,
+            Self::Start => 180,
+        })
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Class {
+    Urgent,
+    /// A start after a boot of this member.
+    Start(Option<String>),
+    /// The run of a job.
+    Run,
+    /// Short work that apps may need.
+    Upkeep,
+    Repair,
+    Background,
+}
+
+/// The tasks that have begun and not ended, each with the agent's uptime at its begin.
+#[derive(Debug, Default)]
+pub(super) struct Running(BTreeMap<TaskKey, (Class, Duration)>);
+
+impl Running {
+    pub(super) fn end(&mut self, key: &TaskKey) {
+        self.0.remove(key);
+    }
+
+    pub(super) fn keys(&self) -> impl Iterator<Item = &TaskKey> {
+        self.0.keys()
+    }
+
+    fn begins_of(&self, class: &Class) -> impl Iterator<Item = Duration> {
+        let tasks = self.0.values().filter(move |(other, _)| other == class);
+        tasks.map(|(_, began)| *began)
+    }
+}
+
+impl Agent {
+    /// Takes the tasks that must wait out of `orders`, and notes the others as running.
+    pub(super) fn admit(
+        &mut self,
+        view: &FleetView<'_>,
+        orders: &mut BTreeMap<TaskKey, Order>,
+        uptime: Duration,
+    ) {
+        let downtimes = orders.iter().map(|(key, order)| self.downtime(key, order));
+        let downtime = downtimes.max().unwrap_or_default();
+        let new = orders
+            .iter_mut()
+            .filter(|(key, _)| !self.running.0.contains_key(key));
+        let mut new = Vec::from_iter(new.filter_map(|(key, order)| {
+            let task = order.task.as_ref()?;
+            Some((
+                class(view, task, order.downtime),
+                turn(view, task),
+                key,
+                order,
+            ))
+        }));
+        new.sort_by(|one, other| (&one.0, one.1).cmp(&(&other.0, other.1)));
+        for (class, _, key, order) in new {
+            let running = self.running.begins_of(&class).count();
+            let may_begin = match class {
+                Class::Urgent => true,
+                Class::Start(_) => running < STARTS_PER_MEMBER,
+                Class::Run | Class::Upkeep => running < MAX_TASKS,
+                Class::Repair => downtime < Downtime::Start && running < MAX_TASKS,
+                Class::Background => {
+                    let begins = self.running.begins_of(&class);
+                    let short =
+                        begins.filter(|began| !self.timers.uptime_reached(*began + SHORT_TASK));
+                    short.count() < BACKGROUND_TASKS
+                        && downtime == Downtime::None
+                        && running < MAX_TASKS
+                }
+            };
+            if may_begin {
+                self.running.0.insert(key.clone(), (class, uptime));
+            } else {
+                order.task = None;
+            }
+        }
+    }
+
+    /// Whether apps wait for a failover or for their start after a boot. Every agent sees that, acting or not.
+    pub(super) fn is_recovering(&mut self, view: &FleetView<'_>) -> bool {
+        let mut moves = view.fleet.moves.values();
+        let is_down = moves
+            .any(|(_, record)| record.abandons() && record.phase != Phase::CleaningUp)
+            || view.apps.iter().any(|(app, seen)| {
+                let record = view.fleet.apps.get(*app);
+                record.is_some_and(|record| !self.booted(record, seen).is_empty())
+            });
+        is_down
+            && !self
+                .timers
+                .has_lasted("apps are down".to_owned(), Downtime::Start.patience())
+    }
+
+    fn downtime(&mut self, key: &TaskKey, order: &Order) -> Downtime {
+        // The timer goes on while a crashing workload runs for a moment.
+        let is_worked_on = order.downtime != Downtime::None || self.running.0.contains_key(key);
+        let counts = is_worked_on
+            && matches!(key, TaskKey::App(_) | TaskKey::Move(_))
+            && !self
+                .timers
+                .has_lasted(format!("{key:?} has work"), order.downtime.patience())
+            && self.schedule.runs(key, &order.version) < order.downtime.attempts();
+        // Each start is tried only once, so their queue ends.
+        if counts || matches!(order.task, Some(Task::Start { .. })) {
+            order.downtime
+        } else {
+            Downtime::None
+        }
+    }
+}
+
+fn class(view: &FleetView<'_>, task: &Task, downtime: Downtime) -> Class {
+    match task {
+        Task::Start { record, workloads } => {
+            let seen = record
+                .spec()
+                .and_then(|spec| view.apps.get(spec.name.as_str()));
+            let first = seen
+                .zip(workloads.first())
+                .and_then(|(seen, name)| seen.workload(name));
+            Class::Start(first.and_then(|one| one.member.clone()))
+        }
+        Task::Resume { .. } if downtime != Downtime::None => Class::Urgent,
+        Task::Note { .. }
+        | Task::Move { .. }
+        | Task::Protect {
+            duty: Duty::FailOver | Duty::Thaw(_),
+            ..
+        }
+        | Task::SetAutostart(_)
+        | Task::Join(_)
+        | Task::ContinueReboot
+        | Task::EndShutdown(_)
+        | Task::Log { .. } => Class::Urgent,
+        Task::Run(_) => Class::Run,
+        Task::SyncHosts { .. } | Task::SyncNames(_) => Class::Upkeep,
+        // An update that has begun may have to be taken back.
+        Task::Update { step, .. } if !matches!(step, crate::update::Step::Begin { .. }) => {
+            Class::Repair
+        }
+        Task::Resume { .. }
+        | Task::Restart { .. }
+        | Task::CheckNetwork(_)
+        | Task::BeginReboot
+        | Task::Protect {
+            duty: Duty::Retire, ..
+        } => Class::Repair,
+        Task::Protect {
+            duty: Duty::Copy | Duty::Backup | Duty::RestoreTest | Duty::Sweep(_),
+            ..
+        }
+        | Task::CheckCopies
+        | Task::LookUp(_)
+        | Task::Update { .. } => Class::Background,
+    }
+}
+
+/// Orders the tasks of one class. The first app of each stack starts first, because later ones may need it.
+/// The copy that has been due for the longest time goes first.
+fn turn(view: &FleetView<'_>, task: &Task) -> i64 {
+    match task {
+        Task::Start { record, .. } => {
+            let app = record.spec().map_or("", |spec| &spec.name);
+            let earlier = view.fleet.unit_of(app).apps(view.fleet).into_iter();
+            earlier.take_while(|other| other != app).map(|_| 1).sum()
+        }
+        Task::Protect {
+            unit,
+            duty: Duty::Copy,
+        } => duty::next_copy(view, unit).unwrap_or(view.now).0,
+        // These share few keys, so they delay no copy for long. Behind the copies of a slow cluster, they would never run.
+        _ => i64::MIN,
+    }
+}

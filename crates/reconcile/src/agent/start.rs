@@ -1,0 +1,29 @@
+//! Starts the workloads of an app after their member has booted, as Incus does for workloads without a standby.
+
+use futures_util::future::join_all;
+
+use crate::app::rollout::{Rollout, execute};
+use crate::context::Context;
+use crate::error::Error;
+use crate::store::AppRecord;
+
+/// The fence sends no start if a move, a failover or an apply has taken the app since `record` was read.
+pub(super) async fn run(
+    context: &Context,
+    record: &AppRecord,
+    workloads: &[String],
+) -> Result<(), Error> {
+    let Some(spec) = record.spec() else {
+        return Ok(());
+    };
+    let rollout = Rollout::new(context, spec, record);
+    let fence = rollout.fence();
+    let starts = Vec::from_iter(workloads.iter().map(|name| execute::start(&fence, name)));
+    let results = context
+        .deadline
+        .wait_for(&spec.name, "starting", join_all(starts))
+        .await?;
+    results.into_iter().collect::<Result<(), Error>>()?;
+    tracing::info!("started {} after the boot", workloads.join(", "));
+    Ok(())
+}

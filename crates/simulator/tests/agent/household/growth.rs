@@ -1,0 +1,119 @@
+//! Counts the requests of each operation on one unit, and the volumes that Incus shows for it, beside few and many others.
+
+use domain_fleet::data::point::PointKind;
+use domain_fleet::unit::Unit;
+use domain_protection::duty::Duty;
+use domain_protection::moves::Request;
+use domain_spec::protection::Failover;
+use reconcile::moves;
+use reconcile::protection::{self, catalog, restore};
+use reconcile::recovery::{self, Answer};
+use tokio::time::sleep;
+
+use super::{Household, single};
+use crate::site::{Site, play, seconds};
+
+/// Returns the requests that `operation` has sent, and the number of volumes in the answers.
+async fn count(site: &Site, operation: impl Future<Output = ()>) -> (usize, usize) {
+    site.requests();
+    site.control.take_work();
+    operation.await;
+    // How often a process polls depends on how long it waits.
+    let mut requests = site.requests();
+    requests.retain(|(_, line)| !line.contains("/wait") && !line.contains("/profiles/run."));
+    (requests.len(), site.control.take_work().volumes)
+}
+
+async fn counts(units: u32) -> [(&'static str, (usize, usize)); 4] {
+    let Household { site, .. } = &Household::of(units).await;
+    let (unit, mut spec) = (&Unit::App("u00".to_owned()), single("u00", "m1", "v1"));
+    spec.protection.standby.iter_mut().for_each(|standby| {
+        (standby.member, standby.failover) = (Some("m2".to_owned()), Failover::Manual);
+    });
+    site.apply(&spec).await.expect("a standby");
+    sleep(seconds(200)).await;
+    // Without the agents, the log has only the requests of this test.
+    for agent in site.instances_of("agent") {
+        site.power(&agent.name, "freeze").await;
+    }
+    sleep(seconds(5)).await;
+
+    let copy = async || {
+        protection::run(&site.person(), unit, &Duty::Copy)
+            .await
+            .expect("a copy")
+    };
+    let copied = count(site, copy()).await;
+    spec.workload
+        .config
+        .insert("environment.A".to_owned(), "1".to_owned());
+    let rolled_out = count(site, async { site.apply(&spec).await.expect("a rollout") }).await;
+    let request = Request {
+        unit: unit.clone(),
+        to: "m3".to_owned(),
+        from: None,
+        replica: None,
+        allow_stop: true,
+        reason: "a test".to_owned(),
+    };
+    let moved = count(site, async {
+        moves::run(&site.person(), &request, &|_| {})
+            .await
+            .expect("a move")
+    })
+    .await;
+
+    copy().await;
+    let points = catalog::read(&site.cluster, unit, None)
+        .await
+        .expect("points");
+    let point = points
+        .local
+        .iter()
+        .rfind(|one| one.kind == PointKind::Copy)
+        .expect("a copy");
+    site.control.power_off("m3");
+    sleep(seconds(25)).await;
+    let person = site.person();
+    recovery::confirm(&person, "m3", async |_| Answer::Nothing)
+        .await
+        .expect("a confirmation");
+    let fail_over = async {
+        restore::run(&person, unit, point, &Default::default(), &|_| {})
+            .await
+            .expect("a failover");
+    };
+    let failed_over = count(site, fail_over).await;
+    assert!(
+        site.instances_of("u00")
+            .iter()
+            .any(|one| one.runs && one.member == "m2")
+    );
+    [
+        ("copy", copied),
+        ("rollout", rolled_out),
+        ("move", moved),
+        ("failover", failed_over),
+    ]
+}
+
+#[test]
+fn the_work_for_one_unit_is_the_same_beside_2_others_and_beside_59() {
+    let (few, many) = (play(counts(3)), play(counts(60)));
+    // Each second unit has three volumes, and each volume has a copy.
+    let all_volumes = 60 * 4;
+    for ((operation, (requests, volumes)), (_, (more_requests, more_volumes))) in
+        few.into_iter().zip(many)
+    {
+        // Only the list of all volumes shows those of a dead member. A person's restore plans twice, and then keeps one list.
+        let lists = if operation == "failover" { 3 } else { 0 };
+        assert!(
+            more_requests <= requests + 2,
+            "{operation}: {requests} requests grew to {more_requests}"
+        );
+        assert!(
+            more_volumes <= volumes + lists * all_volumes,
+            "{operation}: {volumes} volumes grew to {more_volumes}"
+        );
+    }
+}

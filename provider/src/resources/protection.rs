@@ -56,7 +56,7 @@ pub(super) fn attributes(subject: &str) -> [Attribute; 5] {
         )),
         Attribute::single("standby", [
             every("The time between two copies, and so what a failover usually loses. At least `10s` for one volume on btrfs or ZFS, and otherwise `1m`."),
-            Attribute::string("member").optional().describe("The member that gets the copies. If unset, the agent chooses one, and another one if that is evacuated. After a failover or a move to this member, the old member gets them."),
+            Attribute::string("member").optional().describe("The member that gets the copies. If unset, the agent chooses one, and another one if that is evacuated or stays offline. After a failover or a move to this member, the old member gets them."),
             Attribute::string("failover").optional().describe(format!(
                 "`manual` (the default) waits for `homelabctl fence-confirm`. With `auto`, the agents restart the {subject} from its copy by \
                  themselves, and its member cuts off its network after 15 s without them. `auto` needs three members, containers with \

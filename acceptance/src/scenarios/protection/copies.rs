@@ -59,7 +59,8 @@ pub(super) fn power_cuts(context: &Context, driver: &str) -> Result<()> {
     // The source fails as soon as the target is back, so that the broken copy is still the newest one there.
     story(&db, HOME, STANDBY, || {
         cut_power(&db, STANDBY)?;
-        db.site.reports("The copy of app db has failed")?;
+        db.site
+            .reports(&format!("The copy of app db waits for member {STANDBY}"))?;
         db.site
             .until("the database takes inserts", || Ok(db.add_rows().is_ok()))?;
         power_on(&db, STANDBY)?;

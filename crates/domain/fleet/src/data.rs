@@ -30,6 +30,8 @@ use standby::StandbyState;
 
 const FIRST_RETRY: Duration = Duration::from_secs(15);
 const MAX_RETRY: Duration = Duration::from_secs(15 * 60);
+/// How long a member that has returned may need until it works.
+const RETURN_TIME: Duration = Duration::from_secs(2 * 60);
 
 /// Instance names, by app.
 pub type Workloads = BTreeMap<String, BTreeSet<String>>;
@@ -128,8 +130,12 @@ pub struct Failure {
 }
 
 impl Failure {
-    pub fn retry_at(&self, every: Duration) -> Moment {
-        let delay = FIRST_RETRY * (1 << self.attempts.saturating_sub(1).min(6));
+    /// `returned_at` is when a member has last returned. Its outage may have caused the earlier failures, so they no
+    /// longer lengthen the delay.
+    pub fn retry_at(&self, every: Duration, returned_at: Option<Moment>) -> Moment {
+        let is_of_outage = returned_at.is_some_and(|at| self.at < at.plus(RETURN_TIME));
+        let attempts = if is_of_outage { 1 } else { self.attempts };
+        let delay = FIRST_RETRY * (1 << attempts.saturating_sub(1).min(6));
         self.at.plus(delay.min(every).min(MAX_RETRY))
     }
 }

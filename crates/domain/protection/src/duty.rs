@@ -11,6 +11,7 @@ use domain_fleet::view::{FleetView, is_offline};
 use domain_spec::protection::schedule::TimeOfDay;
 use domain_spec::value::moment::Moment;
 
+use super::standby::{self, Remedy};
 use super::{autostart, failover};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -86,7 +87,7 @@ pub fn disturbance(
     })
 }
 
-fn may_begin(view: &FleetView<'_>, unit: &Unit, activity: Activity) -> bool {
+pub(crate) fn may_begin(view: &FleetView<'_>, unit: &Unit, activity: Activity) -> bool {
     !unit.apps(view.fleet).is_empty()
         && failover::home(view, unit).is_none_or(|home| !is_offline(view, home))
         && blocker(view, unit, activity).is_none()
@@ -115,7 +116,21 @@ pub fn autostart_changes(view: &FleetView<'_>) -> Vec<autostart::Change> {
 
 /// Returns when the next copy is due; `None` if the unit has no standby, or can't be copied now.
 pub fn next_copy(view: &FleetView<'_>, unit: &Unit) -> Option<Moment> {
-    copy_time(view, unit).filter(|_| may_begin(view, unit, Activity::Copy))
+    let at = copy_time(view, unit).filter(|_| may_begin(view, unit, Activity::Copy))?;
+    let Some(absence) = standby::absence(view, unit) else {
+        return Some(at);
+    };
+    let record = view.fleet.data_of(unit)?;
+    // The outage has interrupted a round. One attempt ends that round, whose record keeps all old snapshots.
+    if record.pending.contains_key(&PointKind::Copy) {
+        return Some(view.now);
+    }
+    let Remedy::Replace(Some(from)) = absence.remedy else {
+        return None;
+    };
+    let failure = record.failures.get(&Activity::Copy);
+    let has_tried = failure.is_some_and(|failure| failure.at >= from);
+    Some(if has_tried { at.max(from) } else { from })
 }
 
 /// Like [`next_copy`], whatever else is running.
@@ -135,14 +150,18 @@ pub(crate) fn copy_time(view: &FleetView<'_>, unit: &Unit) -> Option<Moment> {
     let Some(record) = view.fleet.data_of(unit) else {
         return Some(view.now);
     };
-    let has_moved = record
-        .standby
-        .as_ref()
-        .is_none_or(|state| Some(state.copy.from.as_str()) != failover::home(view, unit));
+    // After a move or a change of the standby, the last copy belongs to other members.
+    let is_current = |point: &Point| {
+        record.standby.as_ref().is_some_and(|state| {
+            Some(state.copy.from.as_str()) == failover::home(view, unit)
+                && state.copy.to == point.member
+                && !is_offline(view, &point.member)
+        })
+    };
     let last = record
         .newest(PointKind::Copy)
         .next()
-        .filter(|point| !has_moved && fits_declaration(view, unit, point));
+        .filter(|point| is_current(point) && fits_declaration(view, unit, point));
     Some(next(
         view,
         unit,
@@ -223,7 +242,7 @@ fn next(
         Some(failure)
             if failure.revision == view.fleet.revision_of(unit) && failure.at <= view.now =>
         {
-            failure.retry_at(every)
+            failure.retry_at(every, view.fleet.last_return())
         }
         Some(failure) => failure.at.min(view.now),
         None => last

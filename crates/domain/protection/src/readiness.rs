@@ -7,7 +7,6 @@ use domain_fleet::observation::{Status, Workload};
 use domain_fleet::report::Finding;
 use domain_fleet::report::object::Object;
 use domain_fleet::store::fence;
-use domain_fleet::store::history::{self, EventKind};
 use domain_fleet::unit::Unit;
 use domain_fleet::view::{self, FleetView};
 
@@ -42,18 +41,12 @@ impl Readiness {
 /// Returns why the unit still waits on an offline member, although its records allow a failover.
 fn overdue(view: &FleetView<'_>, unit: &Unit) -> Option<String> {
     let home = failover::home(view, unit).filter(|home| view::is_offline(view, home))?;
-    let subject = history::of_member(home);
-    let events = view.fleet.history.values().filter(|event| {
-        event.subject == subject && matches!(event.kind, EventKind::Failure | EventKind::Return)
-    });
-    let offline = events
-        .max_by_key(|event| event.at)
-        .filter(|event| event.kind == EventKind::Failure)?;
+    let failed_at = view.fleet.failed_at(home)?;
     let failure = view.fleet.data_of(unit)?.failures.get(&Activity::Failover);
-    if failure.is_some_and(|failure| failure.at >= offline.at) {
+    if failure.is_some_and(|failure| failure.at >= failed_at) {
         Some("the last attempt has failed".to_owned())
     } else {
-        (view.now.since(offline.at) > PATIENCE)
+        (view.now.since(failed_at) > PATIENCE)
             .then(|| format!("the agents can't prove that the lease of {home} has ended"))
     }
 }

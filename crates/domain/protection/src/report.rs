@@ -17,6 +17,7 @@ use domain_spec::app::place::Place;
 use domain_spec::value::moment::Moment;
 
 use super::backup::repository;
+use super::standby::{self, Absence, Remedy};
 use super::volume_findings::VolumeFindings;
 use super::{duty, failover, readiness, restore_test};
 use crate::report::activity::{transfers, waits};
@@ -179,14 +180,14 @@ fn problems(view: &FleetView<'_>, unit: &Unit, record: &DataRecord) -> Vec<Findi
     let mut found = Vec::new();
     if let Some(standby) = fleet.standby(unit) {
         let help = "Earlier copies are kept. Correct the cause, and the agent tries again.";
-        found.extend(
+        found.extend(absent_standby(view, unit, record).or_else(|| {
             failed(Activity::Copy, help)
                 // The member's failure has ended that round, and the user has nothing to correct.
                 .filter(|_| {
                     !fleet.has_auto_failover(unit) || duty::check_in_place(view, unit).is_ok()
                 })
-                .or_else(|| overdue(Activity::Copy, last_copy(fleet, unit), standby.every())),
-        );
+                .or_else(|| overdue(Activity::Copy, last_copy(fleet, unit), standby.every()))
+        }));
         let help = format!(
             "The agent tries again. To use another copy, run `homelabctl restore {} ID`.",
             unit.argument()
@@ -208,6 +209,43 @@ fn problems(view: &FleetView<'_>, unit: &Unit, record: &DataRecord) -> Vec<Findi
         found.extend(failed(Activity::Maintenance, "The agent tries again after the next backup. If the repository is damaged, restic's manual describes `restic repair`."));
     }
     found
+}
+
+/// Returns the problem of a unit whose standby is offline, unless a round has failed for a later reason.
+fn absent_standby(view: &FleetView<'_>, unit: &Unit, record: &DataRecord) -> Option<Finding> {
+    let absence = standby::absence(view, unit)
+        .filter(|_| view.fleet.agent().is_some() && duty::may_begin(view, unit, Activity::Copy))?;
+    let Absence { member, remedy } = &absence;
+    let failure = record.failures.get(&Activity::Copy);
+    let next = match remedy {
+        Remedy::Replace(Some(from)) if failure.is_some_and(|one| one.at >= *from) => return None,
+        Remedy::Replace(_) => format!(
+            "The agent chooses another standby within three minutes. It gives {member} ten minutes after a shutdown, or after a boot of the site."
+        ),
+        Remedy::AwaitNamed => format!(
+            "The copies continue when {member} returns. To use another member, change or remove `standby.member`, and apply."
+        ),
+        Remedy::AwaitOnly => {
+            format!("No other member could run it. Bring {member} back, and the copies continue.")
+        }
+        Remedy::AwaitHome => format!(
+            "The agent chooses another standby once the member of {unit} is online. Or bring {member} back."
+        ),
+        Remedy::AwaitReboot => {
+            format!(
+                "If {member} stays away, the agent chooses another standby after the rolling reboot."
+            )
+        }
+    };
+    let finding = Finding::new(
+        format!("The copy of {unit} waits for member {member}"),
+        format!("Earlier copies are kept. {next}"),
+    );
+    Some(Finding {
+        reason: Some(absence.reason()),
+        since: view.fleet.failed_at(member),
+        ..finding.about(Object::Data(unit.clone(), Activity::Copy))
+    })
 }
 
 /// Returns when the copy or backup after `last` was due, if it is overdue.

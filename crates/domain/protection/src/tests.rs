@@ -259,9 +259,28 @@ fn retries_slow_down_but_never_exceed_the_interval() {
     let delays = [0; 4].map(|now| {
         record.record_failure(Activity::Copy, "full", 1, Moment(now));
         record.failures[&Activity::Copy]
-            .retry_at(Duration::from_secs(100))
+            .retry_at(Duration::from_secs(100), None)
             .0
             / 1000
     });
     assert_eq!(delays, [15, 30, 60, 100]);
+}
+
+#[test]
+fn the_failures_of_an_outage_delay_no_retry_after_it() {
+    let at = |seconds| Moment(0).plus(Duration::from_secs(seconds));
+    let mut record = DataRecord::default();
+    for _ in 0..10 {
+        record.record_failure(Activity::Copy, "full", 1, at(1000));
+    }
+    for (returned, retry) in [
+        (None, 1900),
+        (Some(800), 1900),
+        (Some(900), 1015),
+        (Some(1100), 1015),
+    ] {
+        let every = Duration::from_secs(3600);
+        let found = record.failures[&Activity::Copy].retry_at(every, returned.map(at));
+        assert_eq!(found, at(retry), "{returned:?}");
+    }
 }

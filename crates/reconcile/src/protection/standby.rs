@@ -8,7 +8,7 @@ use domain_fleet::site::Site;
 use domain_fleet::unit::Unit;
 use domain_fleet::volume_copy::{Role, StoredVolume, VolumeCopy};
 use domain_protection::disposal::{Occasion, decide};
-use domain_protection::standby::{check_volumes, has_other_sets};
+use domain_protection::standby::{Target, check_volumes, has_other_sets, target};
 use futures_util::future::{join_all, try_join_all};
 use tokio::time::Instant;
 
@@ -46,9 +46,11 @@ async fn run_round(context: &Context, unit: &Unit) -> Result<(), Error> {
     let checked = record
         .check_schedule(clock::now())
         .and_then(|()| check_volumes(site, unit, volumes));
-    let to = checked
-        .and_then(|()| domain_protection::standby::target(site, unit, declared, record))
-        .map_err(Error::refused)?;
+    let chosen = checked.and_then(|()| target(site, unit, declared));
+    let to = match chosen.map_err(Error::refused)? {
+        Target::Member(member) => member,
+        Target::Replacement(members) => first_with_room(context, unit, &subject, members).await?,
+    };
     let point = subject.point(unit, PointKind::Copy);
     let lists = match record.current_copy(&point.member, &to, volumes) {
         Some(copy) => snapshot_lists(&context.cluster, copy).await?,
@@ -108,6 +110,28 @@ async fn preload(
         .await?;
     }
     Ok(())
+}
+
+/// Returns the first of `members` that has room for a full copy. Until one has, the record keeps the old standby.
+async fn first_with_room(
+    context: &Context,
+    unit: &Unit,
+    subject: &Subject,
+    members: Vec<String>,
+) -> Result<String, Error> {
+    // An earlier standby may still have displaced copies.
+    log_leftover(unit, drop_unused(context, unit, subject).await);
+    let mut reasons = Vec::new();
+    for member in members {
+        match subject.check_space(context, &member, 1).await {
+            Ok(()) => return Ok(member),
+            Err(error) => reasons.push(error.describe()),
+        }
+    }
+    Err(Error::refused(format!(
+        "the standby is offline, and no other member has room: {}",
+        reasons.join("; ")
+    )))
 }
 
 async fn prepare(

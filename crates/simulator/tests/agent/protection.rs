@@ -1,5 +1,6 @@
 //! Tests of snapshots, standby copies, failovers and restores.
 
+mod absent_standby;
 mod autostart;
 mod backups;
 mod blockers;

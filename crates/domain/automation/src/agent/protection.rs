@@ -7,7 +7,7 @@ use domain_fleet::operation::{self, Kind, Target};
 use domain_fleet::unit::Unit;
 use domain_fleet::view::{self, FleetView};
 use domain_protection::duty::{self, Duty};
-use domain_protection::{restore_test, snapshot};
+use domain_protection::{restore_test, snapshot, standby};
 use domain_spec::value::moment::Moment;
 
 use super::order::Task;
@@ -68,6 +68,7 @@ impl Agent {
             if view.fleet.standby(&unit).is_some() && may_run {
                 let is_due = copy_begins
                     .get(&unit)
+                    .filter(|_| !self.awaits_standby(view, &unit))
                     .is_some_and(|at| self.timers.has_elapsed(at.since(view.now)));
                 // End a round whose target has failed. Incus would let it hang for minutes.
                 let state = record
@@ -124,6 +125,15 @@ impl Agent {
             has_copies.then_some(Task::CheckCopies),
         ));
         tasks
+    }
+
+    /// Whether the next round would replace a standby that may still be booting.
+    fn awaits_standby(&self, view: &FleetView<'_>, unit: &Unit) -> bool {
+        standby::absence(view, unit).is_some_and(|absence| {
+            let member = &absence.member;
+            absence.is_replaceable(view.now)
+                && (self.booting.contains(member) || self.rebooting.contains(member))
+        })
     }
 
     pub(super) fn scratch_tasks(&mut self, view: &FleetView<'_>) -> [KeyedTask; 2] {

@@ -135,6 +135,21 @@ pub fn of_member(name: &str) -> String {
 }
 
 impl Fleet {
+    /// Returns when the agent has recorded the failure of `member`, unless it has recorded its return since.
+    pub fn failed_at(&self, member: &str) -> Option<Moment> {
+        let subject = of_member(member);
+        let last = self.history.values().rfind(|event| {
+            event.subject == subject && matches!(event.kind, EventKind::Failure | EventKind::Return)
+        })?;
+        (last.kind == EventKind::Failure).then_some(last.at)
+    }
+
+    /// Returns when the agent has last recorded the return of any member.
+    pub fn last_return(&self) -> Option<Moment> {
+        let mut events = self.history.values();
+        Some(events.rfind(|event| event.kind == EventKind::Return)?.at)
+    }
+
     /// Returns the latest events, oldest first. With `app`, returns only those of that app and of its stack.
     pub fn events(&self, app: Option<&str>) -> Vec<&Event> {
         let of_apps = self.apps.values().flat_map(|record| &record.work.events);

@@ -1,11 +1,11 @@
 //! Tests when the agents fail over by themselves, and when they don't.
 
 use domain_spec::protection::Failover;
-use simulator::server::Fate;
+use simulator::server::{Driver, Fate};
 use tokio::time::sleep;
 
 use super::{armed, declared};
-use crate::site::{play, seconds};
+use crate::site::{Site, play, seconds};
 
 #[test]
 fn a_power_cut_fails_over_without_a_person_and_the_new_member_arms() {
@@ -115,4 +115,32 @@ fn a_renamed_volume_fails_over_with_its_own_data() {
         let data = site.control.read_volume("db-g2", "db-files");
         assert_eq!(data, Some([2].into()));
     });
+}
+
+#[test]
+fn a_unit_fails_over_to_the_standby_that_has_replaced_a_dead_one() {
+    for members in [3, 5] {
+        play(async {
+            let site = Site::on_driver(members, Driver::Btrfs).await;
+            site.lan().add_agents_bridge();
+            site.deploy("agent", "v1").await;
+            let mut spec = declared("v1", Failover::Auto);
+            spec.protection.standby.as_mut().expect("a standby").member = None;
+            site.apply(&spec).await.expect("an app");
+            site.expect_armed().await;
+            site.control.power_off("m2");
+            assert!(site.control.write("db-g0", [1]));
+            site.keep_serving(&["m1"], 180).await;
+            // Only a cluster of five could lose a second member.
+            if members == 5 {
+                site.expect_armed().await;
+            }
+            site.control.bring_back("m2");
+            site.keep_serving(&["m1"], 30).await;
+            site.expect_armed().await;
+            site.control.power_off("m1");
+            site.expect_serving(&["m3"], 60).await;
+            assert_eq!(site.control.read("db-g1"), [[1].into()]);
+        });
+    }
 }

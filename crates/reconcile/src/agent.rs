@@ -149,7 +149,7 @@ async fn execute(
             "checking the copies".to_owned(),
         ),
         Task::SetAutostart(changes) => (
-            protection::autostart::set(context, &changes).await,
+            Box::pin(protection::autostart::set_and_record(context, &changes)).await,
             "changing the autostart".to_owned(),
         ),
         Task::Join(join) => (

@@ -84,7 +84,7 @@ pub(super) fn attributes(subject: &str) -> [Attribute; 5] {
                  absolute path becomes a file, such as `/root/.ssh/id_ed25519`. A null value counts as unset. The provider stores the values in the fleet project.",
             ),
             Attribute::number("secrets_wo_version").optional().validate(validate_whole).describe("Change this number whenever you change `secrets_wo`. That starts no rollout."),
-        ]).optional().describe(format!("Lets the agent make encrypted, incremental backups of the {subject}'s volumes with restic. Declare it once in `locals`, and write `backup = local.backup`.")),
+        ]).optional().describe(format!("Lets the agent make encrypted, incremental backups of the {subject}'s volumes with restic. Declare it once in `locals`, and write `backup = local.backup`. In a cluster, the agent then starts the workloads after a boot, so that a restore can leave a dead member.")),
         Attribute::map("backup_secrets_wo", Type::String).optional().write_only().validate(validate_no_nulls).describe(
             "Like `backup.secrets_wo`. restic gets the secrets of both. If both have a name, this value counts.",
         ),

@@ -64,6 +64,10 @@ pub struct DataRecord {
     /// The members that restores and failovers have taken the data from, and the member that the last one has taken it to.
     pub relocated: Option<(BTreeSet<String>, String)>,
     pub backup: BackupState,
+    /// The `volatile.uuid` of each workload that Incus doesn't start at a boot, by name. A workload is added after its
+    /// autostart is off, and removed before that comes back.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub autostart_off: BTreeMap<String, String>,
     pub failures: BTreeMap<Activity, Failure>,
     pub stale: Vec<Stale>,
     /// The digest of the image that a restore has left, by app.

@@ -1,8 +1,11 @@
 //! Decides who starts a workload after its member boots.
 //!
 //! A member that returns after a failover must not start its old workload. Incus starts workloads before it accepts a
-//! request to stop them. So a workload with a standby has its autostart off, and the agent starts it.
+//! request to stop them. So a workload with a standby has its autostart off, and the agent starts it. So does
+//! one with a backup in a cluster, which a person may restore elsewhere.
 //! The same holds while a move starts a workload, because an abort may leave its member, and while an app is stopped.
+
+pub mod record;
 
 use std::collections::BTreeMap;
 
@@ -21,6 +24,13 @@ pub struct Change {
     pub workload: String,
     pub description: String,
     pub keys: BTreeMap<String, String>,
+}
+
+impl Change {
+    /// Whether the change lets Incus start the workload again.
+    pub fn gives_back(&self) -> bool {
+        self.keys.get(AUTOSTART_KEY).is_some_and(String::is_empty)
+    }
 }
 
 /// Returns the keys that keep a stopped workload off at a boot, and the values that a rollback gives back.

@@ -9,11 +9,13 @@ mod outlook;
 use std::collections::BTreeSet;
 
 use domain_fleet::observation::Workload;
-use domain_fleet::store::fence::FenceRecord;
+use domain_fleet::report::in_seconds;
+use domain_fleet::store::fence::{FenceRecord, is_confirmed};
 use domain_fleet::unit::Unit;
-use domain_fleet::view::FleetView;
+use domain_fleet::view::{FleetView, is_offline};
+use domain_workloads::rollout::relocation::ties;
 
-use crate::failover;
+use crate::{autostart, failover, report};
 
 pub use outlook::{Fate, Outlook};
 
@@ -105,8 +107,39 @@ pub fn advice(view: &FleetView<'_>, app: &str, workload: &Workload) -> String {
         .into_iter()
         .find(|(_, name, _)| *name == workload.name)
     {
-        Some((.., fate @ Fate::Waits(_))) => format!("It {fate}. Bring that member back."),
+        Some((.., fate @ Fate::Waits(_))) => {
+            let restore = restore_advice(view, &view.fleet.unit_of(app), member);
+            format!(
+                "It {fate}. Bring that member back.{}",
+                restore.unwrap_or_default()
+            )
+        }
         Some((.., fate)) => format!("It {fate}."),
         None => "Bring its member back.".to_owned(),
     }
+}
+
+/// Says how a unit without a standby starts from its backup while `home` is offline. The text begins with a space.
+fn restore_advice(view: &FleetView<'_>, unit: &Unit, home: &str) -> Option<String> {
+    let fleet = view.fleet;
+    let (backup, names) = (report::last_backup(fleet, unit)?, unit.apps(fleet));
+    let apps = names
+        .iter()
+        .filter_map(|app| Some((app, view.apps.get(app.as_str())?)));
+    let is_possible = is_offline(view, home)
+        && fleet.standby(unit).is_none()
+        && fleet.specs_of(unit).flat_map(ties).next().is_none()
+        && autostart::record::stays_off(fleet, unit, home, apps);
+    let fence = if is_confirmed(view, home) {
+        String::new()
+    } else {
+        format!("switch {home} off, run `homelabctl fence-confirm {home}`, and then ")
+    };
+    is_possible.then(|| {
+        format!(
+            " To start {unit} on another member from its backup, which is {} old, {fence}run `homelabctl restore {}`.",
+            in_seconds(view.now, backup.at),
+            unit.argument()
+        )
+    })
 }

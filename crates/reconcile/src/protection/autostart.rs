@@ -1,34 +1,60 @@
-//! Hands the autostart of workloads with a standby to the agent, and back to Incus.
+//! Hands the autostart of workloads with a standby or a backup to the agent, and back to Incus.
 
 use domain_fleet::store::Fleet;
 use domain_fleet::unit::Unit;
-use domain_protection::autostart::{Change, stale_standbys};
+use domain_protection::autostart::{Change, record, stale_standbys};
 use domain_protection::duty;
+use futures_util::FutureExt as _;
 use incus::instance;
 
 use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::error::Error;
 use crate::observe::snapshot;
+use crate::store;
 
 /// Makes all changes, and returns the last error.
 pub(crate) async fn set(context: &Context, changes: &[Change]) -> Result<(), Error> {
     let (fence, mut result) = (Fence::new(context), Ok(()));
-    for Change {
-        workload,
-        description,
-        keys,
-    } in changes
-    {
-        result = fence
-            .send(instance::patch_config(
-                &context.cluster.project,
-                workload,
-                keys,
-                description,
-            ))
-            .await
-            .and(result);
+    for change in changes {
+        let request = instance::patch_config(
+            &context.cluster.project,
+            &change.workload,
+            &change.keys,
+            &change.description,
+        );
+        let changing = async {
+            if change.gives_back() {
+                forget(context, &change.workload).boxed().await?;
+            }
+            fence.send(request).await
+        };
+        result = changing.await.and(result);
+    }
+    result
+}
+
+/// Removes a workload from the records that say that its autostart is off.
+async fn forget(context: &Context, workload: &str) -> Result<(), Error> {
+    let fleet = store::read_fleet(&context.cluster).await?;
+    for (unit, (_, data)) in &fleet.data {
+        if data.autostart_off.contains_key(workload) {
+            super::record::update(context, unit, |data| data.autostart_off.remove(workload))
+                .await?;
+        }
+    }
+    Ok(())
+}
+
+/// Like [`set`], and then records the workloads whose autostart is off.
+pub(crate) async fn set_and_record(context: &Context, changes: &[Change]) -> Result<(), Error> {
+    let mut result = set(context, changes).await;
+    let snapshot = snapshot::read_basic(&context.cluster).await?;
+    let updates = record::updates(&snapshot.view(&context.cluster.project));
+    for (unit, uuids) in &updates {
+        let written =
+            super::record::update(context, unit, |data| data.autostart_off.clone_from(uuids));
+        result = written.await.and(result);
     }
     result
 }

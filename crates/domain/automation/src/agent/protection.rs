@@ -7,7 +7,7 @@ use domain_fleet::operation::{self, Kind, Target};
 use domain_fleet::unit::Unit;
 use domain_fleet::view::{self, FleetView};
 use domain_protection::duty::{self, Duty};
-use domain_protection::{restore_test, snapshot, standby};
+use domain_protection::{autostart, restore_test, snapshot, standby};
 use domain_spec::value::moment::Moment;
 
 use super::order::Task;
@@ -20,10 +20,11 @@ pub(super) type KeyedTask = (TaskKey, String, Option<Task>);
 impl Agent {
     pub(super) fn protection_tasks(&mut self, view: &FleetView<'_>) -> Vec<KeyedTask> {
         let changes = duty::autostart_changes(view);
+        let has_work = !changes.is_empty() || !autostart::record::updates(view).is_empty();
         let mut tasks = vec![(
             TaskKey::Autostart,
             String::new(),
-            (!changes.is_empty()).then_some(Task::SetAutostart(changes)),
+            has_work.then_some(Task::SetAutostart(changes)),
         )];
         // One backup at a time in each repository. Two `restic init` would overwrite each other's keys.
         let mut backups: BTreeMap<&String, Vec<(Moment, Unit)>> = BTreeMap::new();

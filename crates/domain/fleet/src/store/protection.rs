@@ -11,11 +11,14 @@ use crate::unit::Unit;
 /// Sets `AppRecord::forbids_autostart`.
 pub(crate) fn mark_autostart(fleet: &mut Fleet) {
     let has_agent = fleet.agent().is_some();
+    let project = fleet.project_of_spread_agents();
     let is_forbidden = |app: &&String| {
         let unit = fleet.unit_of(app);
         fleet.apps[*app].stopped().is_some()
             || fleet.apps[*app].network_of().is_some()
             || has_agent && fleet.standby(&unit).is_some()
+            || fleet.backup(&unit).is_some()
+                && project.is_some_and(|project| fleet.is_in_project(&unit, project))
             || fleet
                 .moves
                 .get(&unit)
@@ -27,6 +30,25 @@ pub(crate) fn mark_autostart(fleet: &mut Fleet) {
 }
 
 impl Fleet {
+    /// Returns the project of the agents, if they have run on several members, and any of them may act. Only such agents
+    /// start the apps that have just a `backup`. Otherwise Incus is the safer choice, and a restore would gain nothing.
+    fn project_of_spread_agents(&self) -> Option<&str> {
+        let (_, agent) = self.agent()?;
+        let slots = agent.work.slots.values();
+        let is_spread = slots.filter(|slot| slot.serving.is_some()).count() > 1;
+        let project = agent.entry.as_ref()?.project.as_deref();
+        project.filter(|_| is_spread && agent.spec().is_some_and(|spec| spec.primary.is_none()))
+    }
+
+    /// Whether the agent will start the workloads of `spec` because of a `backup`, once `spec` is published in `project`.
+    pub fn starts_for_backup(&self, spec: &AppSpec, project: &str) -> bool {
+        let backup = match Unit::of(spec) {
+            Unit::App(_) => spec.protection.backup.as_ref(),
+            stack @ Unit::Stack(_) => self.backup(&stack),
+        };
+        backup.is_some() && self.project_of_spread_agents() == Some(project)
+    }
+
     /// Whether the agents keep the unit under a lease.
     pub fn needs_network_lease(&self, unit: &Unit) -> bool {
         self.has_auto_failover(unit) && self.agent().is_some()

@@ -254,6 +254,7 @@ impl RestoreRequest {
         volumes: &[Source],
         reasons: &mut Vec<String>,
     ) {
+        let apps = site.apps.iter().map(|(app, seen)| (app, seen));
         if site
             .members
             .iter()
@@ -261,6 +262,7 @@ impl RestoreRequest {
         {
             reasons.push(format!("member {to} is not online"));
         } else if !site.is_reachable(from)
+            && !autostart::record::stays_off(&site.fleet, &self.unit, from, apps)
             && let Err(reason) = autostart::check_off(&site.fleet, &self.unit, from)
         {
             reasons.push(format!(

@@ -71,7 +71,9 @@ pub(super) async fn write(
     };
     resume_info.run.take_if(|_| is_for_agent);
     let first_stop = fleet.first_stop(&spec).filter(|_| last_good.is_none());
-    let forbids_autostart = before.forbids_autostart || first_stop.is_some();
+    let forbids_autostart = before.forbids_autostart
+        || first_stop.is_some()
+        || fleet.starts_for_backup(&spec, &cluster.project);
     if let Some(stop) = first_stop {
         resume_info.stopped = Some(Box::new(stop));
     } else if let Some((stopped, current)) = stopped.zip(before.spec()) {

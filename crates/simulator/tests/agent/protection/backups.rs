@@ -1,6 +1,7 @@
 //! Tests the agent's backups and restore tests.
 
 mod location;
+mod outage;
 
 use domain_fleet::data::point::Point;
 use domain_protection::moves::RestoreOptions;

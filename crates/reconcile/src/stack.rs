@@ -207,7 +207,11 @@ async fn prepare(
     issues.extend(facts.missing_project());
     issues.extend(check_stack(&spec, &facts));
     issues.extend(snapshot.shared_volumes.taken(&spec));
-    match admit::choose_member(declared, &observed, &snapshot.fleet, &members) {
+    let (unit, stacks) = (Unit::Stack(name.clone()), snapshot.fleet.stacks_by_member());
+    let chosen = cluster.reservations.choose(&unit, stacks, |expected| {
+        admit::choose_member(declared, &observed, &snapshot.fleet, &members, expected)
+    });
+    match chosen {
         Ok(member) => spec.member = member,
         Err(issue) => {
             spec.member = None;
@@ -223,7 +227,7 @@ async fn prepare(
     issues.extend(
         Box::pin(lifecycle::prepare(
             cluster,
-            &Unit::Stack(name.clone()),
+            &unit,
             &mut spec.protection,
             &wanted.backup_secrets,
             (&snapshot, &facts),

@@ -300,6 +300,9 @@ pub struct Observation {
     pub unclear: BTreeSet<String>,
     /// The number of instances on each member, for placement.
     pub load: BTreeMap<String, usize>,
+    /// The stacks and apps that have an instance on each member, for placement.
+    #[serde(skip)]
+    pub units: std::sync::Arc<crate::unit::UnitsByMember>,
     /// Empty if Incus is not clustered.
     pub members: Vec<Member>,
     /// The server's name, if Incus is not clustered.

@@ -1,11 +1,14 @@
 //! A unit is an app or a stack whose data is copied and moved as a whole.
 
 use core::fmt;
+use std::collections::{BTreeMap, BTreeSet};
 
 use domain_spec::app::AppSpec;
 use serde::{Deserialize, Serialize};
 
 use crate::store::{AppRecord, Fleet, Progress};
+
+pub type UnitsByMember = BTreeMap<String, BTreeSet<Unit>>;
 
 /// What moves as a whole.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -23,6 +23,7 @@ mod moves;
 mod network_leases;
 mod network_of;
 mod people;
+mod placement;
 mod power;
 mod private_networks;
 mod protection;

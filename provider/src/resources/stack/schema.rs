@@ -19,8 +19,8 @@ pub(super) fn schema() -> Schema {
         ),
         computed(Attribute::string("member").optional()).describe(
             "The member that runs the apps. If unset, the provider chooses once: the member that has volumes of an \
-             earlier stack or of an app of this name, or else the online member with the fewest stacks. If you change it, the \
-             apply moves the stack there with its volumes, which needs `allow_stop`. After `homelabctl move`, the stack \
+             earlier stack or of an app of this name, or else the online member with the fewest stacks and apps. \
+             If you change it, the apply moves the stack there with its volumes, which needs `allow_stop`. After `homelabctl move`, the stack \
              stays on its new member until this value changes. Null if Incus is not clustered.",
         ),
         Attribute::bool("allow_stop").optional().describe(

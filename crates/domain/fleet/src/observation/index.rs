@@ -1,12 +1,15 @@
 //! Indexes the instance list by app, so that observing all apps walks the list only once.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use domain_spec::app::key;
 use domain_spec::app::oci::Config;
+use domain_spec::app::{KEY_PREFIX, key};
+use domain_spec::stack;
 
 use super::{ListedInstance, Member, Observation, classify};
 use crate::store::rollout_record::RolloutRecord;
+use crate::unit::{Unit, UnitsByMember};
 
 /// An index of Incus's instance list. Each `usize` in a `Vec` is a position in that list.
 #[derive(Debug, Clone, Default)]
@@ -18,16 +21,21 @@ pub struct Index {
     unclear: Vec<usize>,
     /// The number of instances on each member.
     load: BTreeMap<String, usize>,
+    units: Arc<UnitsByMember>,
 }
 
 impl Index {
     pub fn new(seen: &[ListedInstance]) -> Self {
         let mut by_app: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
         let mut load: BTreeMap<&str, usize> = BTreeMap::new();
-        let mut unclear = Vec::new();
+        let (mut unclear, mut units) = (Vec::new(), UnitsByMember::new());
         for (position, instance) in seen.iter().enumerate() {
             if let Some(member) = &instance.member {
                 *load.entry(member).or_default() += 1;
+                units
+                    .entry(member.clone())
+                    .or_default()
+                    .extend(unit(instance));
             }
             let Some(config) = &instance.config else {
                 unclear.push(position);
@@ -48,6 +56,7 @@ impl Index {
             by_app: owned(by_app),
             unclear,
             load: owned(load),
+            units: Arc::new(units),
         }
     }
 
@@ -70,6 +79,7 @@ impl Index {
             .collect();
         Observation {
             load: self.load.clone(),
+            units: Arc::clone(&self.units),
             ..classify::of_app(app, &near, members, work)
         }
     }
@@ -83,6 +93,18 @@ pub fn of_app(
     work: &RolloutRecord,
 ) -> Observation {
     Index::new(seen).of_app(app, seen, members, work)
+}
+
+/// Returns the unit that an instance counts for. A user's own instance counts as an app. Our temporary ones, such as
+/// restic's, count for none.
+fn unit(instance: &ListedInstance) -> Option<Unit> {
+    let config = instance.config.as_ref()?;
+    let is_ours = || config.keys().any(|key| key.starts_with(KEY_PREFIX));
+    match (config.get(stack::KEY), config.get(key::APP)) {
+        (Some(stack), _) => Some(Unit::Stack(stack.clone())),
+        (None, Some(app)) => Some(Unit::App(app.clone())),
+        (None, None) => (!is_ours()).then(|| Unit::App(instance.name.clone())),
+    }
 }
 
 fn owned<T>(map: BTreeMap<&str, T>) -> BTreeMap<String, T> {

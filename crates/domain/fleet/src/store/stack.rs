@@ -4,6 +4,7 @@ use domain_spec::stack::StackSpec;
 
 use crate::store::entry::Entry;
 use crate::store::{AppRecord, Fleet, Progress};
+use crate::unit::{Unit, UnitsByMember};
 
 impl Fleet {
     pub fn is_isolated(&self, stack: Option<&str>) -> bool {
@@ -23,6 +24,20 @@ impl Fleet {
     pub fn stack(&self, name: &str) -> Option<&Entry<StackSpec>> {
         let entry = self.stacks.get(name);
         entry.filter(|entry| entry.deleted.is_none())
+    }
+
+    pub fn stacks_by_member(&self) -> UnitsByMember {
+        let mut units = UnitsByMember::new();
+        for name in self.stacks.keys() {
+            let spec = self.stack(name).and_then(|entry| entry.spec.as_ref());
+            if let Some(member) = spec.and_then(|spec| spec.member.clone()) {
+                units
+                    .entry(member)
+                    .or_default()
+                    .insert(Unit::Stack(name.clone()));
+            }
+        }
+        units
     }
 
     /// Whether the stack has a shared volume, or any app in the stack has a volume of its own.

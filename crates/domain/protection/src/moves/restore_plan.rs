@@ -13,7 +13,7 @@ use domain_fleet::store::history::Author;
 use domain_fleet::unit::Unit;
 use domain_fleet::volume_copy::{Source, StoredVolume, VolumeCopy, counter};
 use domain_spec::app::{Placement, VolumeClass};
-use domain_workloads::rollout::placement::is_eligible;
+use domain_workloads::rollout::placement::{is_eligible, load};
 use domain_workloads::rollout::relocation::ties;
 
 use super::check;
@@ -228,6 +228,7 @@ impl RestoreRequest {
                     )
                 })
         };
+        let stacks = site.fleet.stacks_by_member();
         let rank = |member: &&Member| {
             let is_declared = site
                 .specs()
@@ -236,6 +237,9 @@ impl RestoreRequest {
                 !is_declared,
                 member.name != point.member,
                 !member.schedulable,
+                site.apps
+                    .first()
+                    .map(|(_, seen)| load(seen, &stacks, &member.name)),
             )
         };
         site.members

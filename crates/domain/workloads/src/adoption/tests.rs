@@ -157,6 +157,7 @@ fn adoption_starts_no_rollout() {
             seen,
             Observation {
                 load: seen.load.clone(),
+                units: seen.units.clone(),
                 ..after.clone()
             }
         );

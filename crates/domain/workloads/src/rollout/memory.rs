@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
 use domain_fleet::observation::Probe;
+use domain_fleet::unit::UnitsByMember;
 use domain_spec::value::moment::Moment;
 
 use super::silence::SilentMembers;
@@ -40,7 +41,7 @@ pub struct HealthResults {
 /// The members and addresses that this process has chosen for other apps' new workloads, which Incus doesn't list yet.
 #[derive(Debug, Clone, Default)]
 pub struct Reserved {
-    /// The number of workloads, by member.
-    pub load: BTreeMap<String, usize>,
+    /// Also has the stacks of the fleet, which may have no instance yet.
+    pub units: UnitsByMember,
     pub addresses: BTreeSet<Ipv4Addr>,
 }

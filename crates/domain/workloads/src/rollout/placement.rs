@@ -2,6 +2,7 @@
 //! and to put parallel creates on the same member.
 
 use domain_fleet::observation::{MemberStatus, Observation, Workload};
+use domain_fleet::unit::UnitsByMember;
 use domain_spec::app::place::Place;
 use domain_spec::app::{Placement, VolumeClass};
 use domain_spec::image::supports_architecture;
@@ -10,7 +11,7 @@ use super::Inputs;
 
 /// Returns the member for the next workload, or `None` if Incus is not clustered. Prefers the member on which this
 /// workload has failed least often, then the one with the fewest workloads of this app, then the best failure domain,
-/// then the member with the fewest instances.
+/// then the member with the lowest [`load`].
 ///
 /// A per-node workload runs on its machine, even if Incus's scheduler excludes that member.
 pub fn choose(inputs: &Inputs<'_>, place: &Place) -> Result<Option<String>, NoMember> {
@@ -56,8 +57,6 @@ pub(crate) fn choose_within(
             needed.is_none_or(|needed| supports_architecture(&member.architecture, needed))
         })
         .min_by_key(|member| {
-            let loads = [&observation.load, &inputs.memory.reserved.load];
-            let load: usize = loads.iter().filter_map(|load| load.get(&member.name)).sum();
             let failures = inputs
                 .work
                 .failed_creates(place, &inputs.spec_hash, &member.name);
@@ -65,7 +64,7 @@ pub(crate) fn choose_within(
                 failures,
                 count_on(observation, &member.name),
                 domain_rank(observation, &member.name),
-                load,
+                load(observation, &inputs.memory.reserved.units, &member.name),
                 member.name.clone(),
             )
         })
@@ -79,6 +78,21 @@ pub(crate) fn choose_within(
                 .collect(),
             occupied: observation.occupied.iter().cloned().collect(),
         })
+}
+
+/// Says how busy a member is, for new stacks and apps alike: its number of stacks and apps outside of stacks, and then
+/// its number of instances. `expected` are the units that may have no instance there yet.
+///
+/// Units come first, because a stack gets its member before anyone knows how many apps it has.
+pub fn load(observation: &Observation, expected: &UnitsByMember, member: &str) -> (usize, usize) {
+    let none = std::collections::BTreeSet::new();
+    let [listed, expected] =
+        [&*observation.units, expected].map(|units| units.get(member).unwrap_or(&none));
+    let instances = observation.load.get(member).copied().unwrap_or_default();
+    (
+        listed.len() + expected.difference(listed).count(),
+        instances,
+    )
 }
 
 /// Ranks the failure domain of `member`, best first: without an offline member, then by its workloads of the app.

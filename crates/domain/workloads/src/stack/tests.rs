@@ -167,7 +167,7 @@ fn a_finished_stack_belongs_to_its_owner() {
 }
 
 #[test]
-fn a_new_stack_goes_to_its_volumes_or_to_the_open_member_with_the_fewest_stacks() {
+fn a_new_stack_goes_to_its_volumes_or_to_the_open_member_with_the_fewest_units() {
     let declared = StackSpec {
         member: None,
         ..stack("")
@@ -180,9 +180,15 @@ fn a_new_stack_goes_to_its_volumes_or_to_the_open_member_with_the_fewest_stacks(
         ..Observation::default()
     };
     let choose = |volumes: &[ObservedVolume], members: &Observation| {
-        admit::choose_member(&declared, &cluster(volumes), &fleet, members)
-            .ok()
-            .flatten()
+        admit::choose_member(
+            &declared,
+            &cluster(volumes),
+            &fleet,
+            members,
+            &fleet.stacks_by_member(),
+        )
+        .ok()
+        .flatten()
     };
     assert_eq!(choose(&[], &members).as_deref(), Some("m2"));
     assert_eq!(choose(&[library("m1")], &members).as_deref(), Some("m1"));

@@ -87,13 +87,12 @@ impl<'r, 'a> Passes<'r, 'a> {
             let Some(observation) = this.observe().await? else {
                 continue;
             };
-            let (decision, reservation) = this.decide(&observation).await?;
+            let decision = this.decide(&observation).await?;
             if !this.acquire_permit(&decision).await || !this.record(&decision).await? {
                 continue;
             }
             journal::log_decision(&decision);
             let next = this.execute(decision, &observation).await?;
-            drop(reservation);
             this.permit.release();
             this.sync_hosts(&observation, &next).await?;
             match next {

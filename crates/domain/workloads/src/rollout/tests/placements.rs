@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use domain_fleet::observation::{Member, MemberStatus};
+use domain_fleet::observation::{ListedInstance, Member, MemberStatus, index};
+use domain_fleet::unit::Unit;
+use domain_spec::app::key;
+use domain_spec::stack;
 
 use super::*;
 use crate::rollout::placement;
@@ -77,6 +80,38 @@ fn chooses_the_least_loaded_member() {
         let chosen = choose(&there.observation, None);
         let chosen = chosen.ok().map(|member| member.expect("clustered"));
         assert_eq!(chosen.as_deref(), expected, "{state} on {who}");
+    }
+}
+
+#[test]
+fn each_stack_and_each_app_counts_once_towards_the_load_of_its_member() {
+    let instance = |(index, word): (usize, &str)| {
+        let keys = match word.split_once(':') {
+            Some((stack, app)) => vec![(stack::KEY, stack), (key::APP, app)],
+            None if word == "foreign" => Vec::new(),
+            None if word == "restic" => vec![("user.homelab-ops.backup-of", "app-db")],
+            None => vec![(key::APP, word)],
+        };
+        let keys = keys
+            .iter()
+            .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
+        ListedInstance::running(&format!("i{index}"), Some("m1"), Some(keys.collect()))
+    };
+    for (instances, expected, load) in [
+        ("", "", (0, 0)),
+        ("wiki:db wiki:web wiki:cache", "", (1, 3)),
+        ("wiki:db wiki", "", (2, 2)),
+        ("dns dns", "", (1, 2)),
+        ("foreign foreign restic", "", (2, 3)),
+        ("", "stack-wiki app-dns", (2, 0)),
+        ("wiki:db dns", "stack-wiki app-dns app-new", (3, 2)),
+    ] {
+        let listed = Vec::from_iter(instances.split_whitespace().enumerate().map(instance));
+        let seen = index::of_app("web", &listed, &[], &RolloutRecord::default());
+        let units = expected.split_whitespace().filter_map(Unit::parse);
+        let units = [("m1".to_owned(), units.collect())].into();
+        let found = ["m1", "m2"].map(|member| placement::load(&seen, &units, member));
+        assert_eq!(found, [load, (0, 0)], "{instances}; {expected}");
     }
 }
 

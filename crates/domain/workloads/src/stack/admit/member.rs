@@ -4,13 +4,16 @@ use std::collections::BTreeSet;
 
 use domain_fleet::observation::{MemberStatus, Observation};
 use domain_fleet::store::Fleet;
+use domain_fleet::unit::UnitsByMember;
 use domain_spec::stack::StackSpec;
 use domain_spec::value::issue::{Issue, attribute};
 
+use crate::rollout::placement::load;
 use crate::stack::observed::{Located, ObservedStack};
 
 /// Chooses the member that runs the stack; `None` on a standalone server. `cluster` says how busy each member is, and
-/// which members the project may not use. Its workloads are those of the app with the stack's name.
+/// which members the project may not use. Its workloads are those of the app with the stack's name. `expected` are the
+/// units that may have no instance yet.
 ///
 /// # Errors
 /// If the declared member doesn't exist, if the stack's data is on several members, or if no member takes workloads.
@@ -19,6 +22,7 @@ pub fn choose_member(
     observed: &ObservedStack,
     fleet: &Fleet,
     cluster: &Observation,
+    expected: &UnitsByMember,
 ) -> Result<Option<String>, Issue> {
     if let Some(member) = &declared.member {
         check_declared(member, observed, cluster)?;
@@ -38,7 +42,7 @@ pub fn choose_member(
     let homes: BTreeSet<String> = located.filter_map(|one| one.member).collect();
     match Vec::from_iter(homes).as_slice() {
         [] => home_of_namesake(&declared.name, fleet, cluster)
-            .map_or_else(|| least_busy(fleet, cluster), Ok)
+            .map_or_else(|| least_busy(cluster, expected), Ok)
             .map(Some),
         [home] => Ok(Some(home.clone())),
         homes => Err(refusal(
@@ -145,25 +149,14 @@ fn check_declared(
     Ok(())
 }
 
-/// Returns the member with the fewest stacks, then the fewest instances. New stacks have no instances yet, so counting
-/// only instances would put all stacks of one apply on the same member.
-fn least_busy(fleet: &Fleet, cluster: &Observation) -> Result<String, Issue> {
-    let stacks_on = |member: &String| {
-        let stacks = fleet
-            .stacks
-            .keys()
-            .filter_map(|name| fleet.stack(name)?.spec.as_ref());
-        stacks
-            .filter(|spec| spec.member.as_ref() == Some(member))
-            .count()
-    };
+fn least_busy(cluster: &Observation, expected: &UnitsByMember) -> Result<String, Issue> {
     let open = cluster.members.iter().filter(|member| {
         member.status == MemberStatus::Online
             && member.schedulable
             && !cluster.forbidden.contains(&member.name)
     });
     let names = open.map(|member| &member.name);
-    let best = names.min_by_key(|name| (stacks_on(name), cluster.load.get(*name), *name));
+    let best = names.min_by_key(|name| (load(cluster, expected, name), *name));
     best.cloned().ok_or_else(|| {
         refusal(
             "No member can take the stack",

@@ -1,6 +1,7 @@
 //! The second stage of a pass: checks the health of the candidates, and lets `domain` decide.
 
 use domain_fleet::observation::{Observation, Probe};
+use domain_fleet::unit::Unit;
 use domain_fleet::view::agents::Agents;
 use domain_spec::app::AppType;
 use domain_workloads::rollout::{self, Decision, Next, phase};
@@ -8,34 +9,32 @@ use futures_util::stream::{self, StreamExt as _};
 
 use super::{Goal, Passes};
 use crate::app::rollout::CONCURRENT_PROBES;
-use crate::app::rollout::reservation::Reservation;
 use crate::context::clock;
 use crate::context::deadline::Deadline;
 use crate::error::{Error, RolloutError};
 use crate::health::{self, ProbeTarget};
 use crate::store;
 
-impl<'a> Passes<'_, 'a> {
-    pub(super) async fn decide(
-        &mut self,
-        observation: &Observation,
-    ) -> Result<(Decision, Option<Reservation<'a>>), Error> {
-        let (decision, reservation) = if let Goal::Removed(removal) = &mut self.goal {
-            (removal.decide(self.rollout, observation).await?, None)
+impl Passes<'_, '_> {
+    pub(super) async fn decide(&mut self, observation: &Observation) -> Result<Decision, Error> {
+        let decision = if let Goal::Removed(removal) = &mut self.goal {
+            removal.decide(self.rollout, observation).await?
         } else {
+            let (cluster, unit) = (self.rollout.cluster(), Unit::of(self.rollout.spec));
+            let fleet = store::known_fleet(cluster).await;
+            let stacks = fleet
+                .map(|fleet| fleet.stacks_by_member())
+                .unwrap_or_default();
             self.update_memory(observation).await?;
             self.check_health(observation).await;
-            let reservations = &self.rollout.cluster().reservations;
-            let (decision, reservation) = reservations.decide(observation, |reserved| {
+            let reservations = &cluster.reservations;
+            let decision = reservations.decide((&unit, observation), stacks, |reserved| {
                 self.memory.reserved = reserved;
                 rollout::decide(&self.inputs(observation))
             });
-            (
-                self.unless_expired(decision, observation)?,
-                Some(reservation),
-            )
+            self.unless_expired(decision, observation)?
         };
-        Ok((self.annotate(decision, observation), reservation))
+        Ok(self.annotate(decision, observation))
     }
 
     async fn update_memory(&mut self, observation: &Observation) -> Result<(), Error> {

@@ -7,6 +7,7 @@ mod data;
 #[cfg(target_os = "linux")]
 mod device;
 mod doctor;
+mod evacuate;
 mod exec;
 mod failure;
 mod files;
@@ -140,7 +141,8 @@ pub(crate) enum Command {
     /// Move an app or a stack to another member, with its volumes
     ///
     /// The command first prints what it will do, and every reason why the move can't work. It copies the data while
-    /// the app runs, and stops the app only for the last changes.
+    /// the app runs, and stops the app only for the last changes. With --home it asks once for all moves, and goes on
+    /// with the others if one fails.
     Move(moves::Move),
     /// List the snapshots, copies, rescue volumes and backups of an app or a stack
     Snapshots(data::Snapshots),
@@ -173,6 +175,12 @@ pub(crate) enum Command {
     /// An app with `failover = "auto"` is cut off while its member hears no majority. The command needs no quorum, but it
     /// must run on the members' LAN. If the other members are in fact running, an app may run twice.
     ReleaseLeases(release::ReleaseLeases),
+    /// Empty a member before you work on it, or end that with --end
+    ///
+    /// Stacks and apps with local volumes move to other members if they have `allow_stop` or an automatic failover. Otherwise
+    /// they stop. Incus moves the other instances if it can. The command first prints what it will interrupt. It refuses a member
+    /// that is declared with another `state`. After --end, `homelabctl move --home` brings the moved apps back.
+    Evacuate(evacuate::Evacuate),
     /// Reboot members one at a time
     ///
     /// Before each reboot, all members must be online and all apps healthy. The command first moves the addresses of apps,
@@ -275,6 +283,7 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
             Command::Uninstall(args) => Box::pin(uninstall::run(args)).await?,
             Command::History(args) => history::run(args).await?,
             Command::Move(args) => Box::pin(moves::run(args)).await?,
+            Command::Evacuate(args) => Box::pin(evacuate::run(args)).await?,
             Command::Reboot(args) => Box::pin(reboot::run(args)).await?,
             Command::Shutdown(args) => Box::pin(shutdown::run(args)).await?,
             Command::Snapshots(args) => Box::pin(data::snapshots(args)).await?,

@@ -63,7 +63,7 @@ impl Finding {
     }
 
     fn is_rescue(&self) -> bool {
-        self.summary.contains("has a rescue volume")
+        self.summary.contains("has a rescue volume") || self.summary.ends_with("rescue volumes")
     }
 
     /// Returns the commands that change something. The operator deletes no other volume than a rescue volume.

@@ -1,5 +1,7 @@
 //! `homelabctl move`: prints the dry run of a move, asks, and makes the move.
 
+mod home;
+
 use std::io::{self, Write as _};
 
 use clap::Args;
@@ -22,15 +24,19 @@ use crate::output;
 #[derive(Args)]
 pub(crate) struct Move {
     /// The name of the app, or with --stack of the stack
-    name: String,
+    #[arg(required_unless_present = "home")]
+    name: Option<String>,
     /// The member that it moves to
-    #[arg(required_unless_present = "abort")]
+    #[arg(required_unless_present_any = ["abort", "home"])]
     member: Option<String>,
+    /// Move back what a failover, an evacuation or a reboot has moved away: everything, or only the named app or stack
+    #[arg(long, conflicts_with_all = ["member", "abort", "replica", "json"])]
+    home: bool,
     /// End an unfinished move, restore or failover, and return to the member and the data from before it
     #[arg(long, conflicts_with_all = ["member", "replica", "allow_stop", "json"])]
     abort: bool,
     /// Move a stack with all its apps
-    #[arg(long, conflicts_with = "replica")]
+    #[arg(long, requires = "name", conflicts_with = "replica")]
     stack: bool,
     /// Move only this replica: its number, counted from 0
     #[arg(long, value_name = "REPLICA")]
@@ -44,7 +50,7 @@ pub(crate) struct Move {
     /// Print the dry run as a JSON object
     #[arg(long, requires = "dry_run")]
     json: bool,
-    /// Don't ask for the name
+    /// Don't ask first
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
@@ -53,10 +59,20 @@ pub(crate) struct Move {
 
 pub(super) async fn run(args: Move) -> Result<String> {
     let cluster = args.connection.cluster()?;
+    let name = match args.name {
+        Some(name) if !args.home => name,
+        name => {
+            let fleet = reconcile::store::read_fleet(&cluster).await?;
+            super::check_known(&cluster, &fleet, None)?;
+            let only = name.map(|name| find_unit(&cluster, &fleet, &name, args.stack));
+            let only = only.transpose()?;
+            return home::run(&cluster, only.as_ref(), args.dry_run, args.yes).await;
+        }
+    };
     let unit = if args.stack {
-        Unit::Stack(args.name)
+        Unit::Stack(name)
     } else {
-        Unit::App(args.name)
+        Unit::App(name)
     };
     let fleet = reconcile::store::read_fleet(&cluster).await?;
     if let Unit::App(name) = &unit
@@ -111,7 +127,7 @@ pub(super) async fn run(args: Move) -> Result<String> {
                     Err(format!("{unit} has no workload for replica {key:?}").into())
                 }
                 _ if args.json => to_json(&request, None, None),
-                _ => Ok(format!("Nothing of {unit} is on another member than {to}.")),
+                _ => home::stay(&cluster, &request, args.dry_run).await,
             };
         }
         let problems = plan.issues.iter().flat_map(describe_problem);
@@ -156,7 +172,7 @@ pub(super) async fn run(args: Move) -> Result<String> {
     Ok(format!("The {unit} has moved to {to}."))
 }
 
-fn describe_problem(issue: &Issue) -> [String; 3] {
+pub(super) fn describe_problem(issue: &Issue) -> [String; 3] {
     [
         String::new(),
         format!("Problem: {}.", issue.summary),

@@ -214,7 +214,7 @@ async fn run(args: Power, action: Action, waits: bool) -> Result<String> {
         lines.extend(skipped.warnings);
     }
     if !evacuated.is_empty() {
-        return Err(format!("{} can't start on an evacuated member. Run `incus cluster restore MEMBER`, and then this command again", evacuated.join(", ")).into());
+        return Err(format!("{} can't start on an evacuated member. Run `homelabctl evacuate MEMBER --end`, and then this command again", evacuated.join(", ")).into());
     }
     for unit in &units {
         let has_any = |names: &[&String]| {

@@ -5,6 +5,7 @@
 
 mod attempts;
 mod entry;
+pub mod evacuation;
 mod execute;
 mod join;
 pub(crate) mod joiner;

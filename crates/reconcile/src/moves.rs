@@ -5,6 +5,7 @@
 mod abort;
 mod clean_up;
 mod evacuation;
+pub mod home;
 mod mover;
 mod observe;
 mod relocation;
@@ -28,6 +29,7 @@ use crate::error::{Error, RolloutError};
 use crate::store::{self, Fleet, run};
 
 pub use abort::{Unfinished, abort, plan_abort};
+pub(crate) use evacuation::obstacles_to_leaving;
 pub use evacuation::{away_from, movable};
 pub(crate) use observe::{Further, dry_run_of, site_with};
 pub use observe::{dry_run, site};

@@ -61,6 +61,15 @@ pub(super) fn run(context: &Context) -> Result<()> {
         .says("member = \"m4\"")?;
     ensure!(home(&site)? == "m4", "homelabctl has not moved the stack");
 
+    // No member is a resource yet.
+    site.ctl("evacuate m4 --yes")?;
+    ensure!(home(&site)? != "m4", "the evacuation has left the stack");
+    let said = site.ctl("evacuate m4 --end --yes")?;
+    ensure!(said.contains("m4 can take back stack wiki"), "{said}");
+    site.wait_until_settled()?;
+    site.ctl("move --home --yes")?;
+    ensure!(home(&site)? == "m4", "the stack has not moved home");
+
     let address = site.lab.member("m4")?.address();
     let member = format!(
         "resource \"homelab_cluster_member\" \"m4\" {{\nname = \"m4\"\naddress = {address:?}\non_destroy = {{ evacuate = true }}\n}}\n"

@@ -60,6 +60,8 @@ pub(super) fn planned(context: &Context, incus: Incus, driver: &str) -> Result<(
             .map(drop)
     })?;
     ensure!(home != "m3", "db has stayed on its evacuated member");
+    let (has_ended, said) = site.try_ctl("evacuate m3 --end --yes")?;
+    ensure!(!has_ended && said.contains("is declared with"), "{said}");
     let history = site.ctl("history db")?;
     ensure!(history.matches("has moved from").count() == 3, "{history}");
     Ok(())

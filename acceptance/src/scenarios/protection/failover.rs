@@ -186,6 +186,11 @@ pub(super) fn no_failback(context: &Context) -> Result<()> {
         );
         Ok(())
     })?;
+    let said = ctl(&db, "move --home --dry-run")?;
+    ensure!(
+        said.contains(&format!("moves from {STANDBY} back to {HOME}")),
+        "{said}"
+    );
 
     ctl(
         &db,
@@ -221,7 +226,14 @@ pub(super) fn created_again(context: &Context) -> Result<()> {
         Ok(newest(&db, "copy")?.member.as_ref() == Some(&third))
     })?;
     bring_back(&db, HOME)?;
-    create_again().context("after the old member has returned")
+    create_again().context("after the old member has returned")?;
+    ctl(&db, &format!("delete-rescue --outage {HOME} --yes"))?;
+    let volumes = db.volumes()?;
+    ensure!(
+        volumes.iter().all(|one| !one.contains(".rescue.")),
+        "{volumes:?}"
+    );
+    Ok(())
 }
 
 pub(super) fn not_needed(context: &Context) -> Result<()> {

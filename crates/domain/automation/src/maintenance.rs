@@ -146,7 +146,7 @@ impl MemberWork {
         if self == Self::Reboot {
             "These apps first move to their standby, and stop briefly"
         } else {
-            "These apps first move to another member for good, and stop briefly"
+            "These apps first move to another member, and stop briefly"
         }
     }
 

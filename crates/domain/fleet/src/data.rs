@@ -1,6 +1,7 @@
 //! The record of a unit's data, the profile `data.<unit>.r<N>`. It outlives the unit, as its volumes do.
 
 pub mod backup;
+mod home;
 pub mod lineage;
 mod lost;
 pub mod matching;
@@ -63,6 +64,10 @@ pub struct DataRecord {
     pub switched_to: Option<String>,
     /// The members that restores and failovers have taken the data from, and the member that the last one has taken it to.
     pub relocated: Option<(BTreeSet<String>, String)>,
+    /// The member that each replica had before a failover, an evacuation or a reboot, by the key of its place. A stack
+    /// has only the first place.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub homes: BTreeMap<String, String>,
     pub backup: BackupState,
     /// The `volatile.uuid` of each workload that Incus doesn't start at a boot, by name. A workload is added after its
     /// autostart is off, and removed before that comes back.
@@ -211,6 +216,7 @@ impl DataRecord {
         }
         self.failures.clear();
         self.refused_images.clear();
+        self.homes.clear();
     }
 
     pub fn record_failure(&mut self, activity: Activity, error: &str, revision: u64, now: Moment) {

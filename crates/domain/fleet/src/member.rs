@@ -62,6 +62,15 @@ pub enum State {
     Evacuated,
 }
 
+impl State {
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Online => "online",
+            Self::Evacuated => "evacuated",
+        }
+    }
+}
+
 /// The storage pool that every member has. It holds the daemon's backups, images and logs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]

@@ -59,6 +59,9 @@ pub struct MoveRecord {
     pub since: Moment,
     /// Why the unit moves.
     pub reason: String,
+    /// Whether the move empties a member for its evacuation or its reboot. The unit then keeps its home.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub empties_member: bool,
     /// The run id of the person's process that works on the move. `None` leaves it to the agent.
     pub run: Option<String>,
     /// Why the move has failed. The remaining phases bring the app up again.
@@ -141,6 +144,7 @@ impl MoveRecord {
             by: author.name.clone(),
             since: author.at,
             reason: String::new(),
+            empties_member: false,
             run,
             error: None,
             obstacle: None,

@@ -7,6 +7,7 @@ pub mod decide;
 pub mod decision;
 pub mod declared;
 pub mod drift;
+pub mod evacuation;
 #[cfg(test)]
 mod fixtures;
 pub mod history;

@@ -7,6 +7,7 @@ mod arrival;
 mod check;
 pub mod effects;
 mod evacuation;
+pub mod home;
 pub mod pin;
 mod plan;
 mod restore_content;

@@ -134,6 +134,7 @@ pub fn add(
             .data
             .extend(transfers(view, unit).into_iter().map(|line| line + "."));
     }
+    report.notes.extend(crate::moves::home::offer(view, only));
     volume_findings.report(report, only);
 }
 

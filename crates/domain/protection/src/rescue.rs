@@ -51,7 +51,35 @@ pub(crate) fn delete_command(volume: &StoredVolume, all: &[StoredVolume]) -> Str
     }
 }
 
+/// Whether a failover or a restore has left this rescue volume on a fenced member.
+pub(crate) fn is_from_outage(fleet: &Fleet, unit: &Unit, volume: &StoredVolume) -> bool {
+    let record = fleet.data_of(unit).into_iter();
+    let mut points = record.flat_map(|record| record.newest(PointKind::Rescue));
+    Role::Rescue.set_of(volume).is_some_and(|set| {
+        points.any(|point| {
+            point.is_from_outage
+                && point.member == volume.member
+                && point.set.as_deref() == Some(set)
+        })
+    })
+}
+
 impl Inventory<'_> {
+    /// Returns the volumes that outages have left on `member` and that may go, and the reason for each that must stay.
+    pub fn plan_outage(&self, member: &str, is_forced: bool) -> (Vec<Rescue>, Vec<String>) {
+        let (mut rescues, mut refusals) = (Vec::new(), Vec::new());
+        let here = self.volumes.iter().filter(|one| one.member == member);
+        for rescue in here.filter_map(|volume| self.rescue(volume)) {
+            if is_from_outage(self.fleet, &rescue.unit, &rescue.volume) {
+                match self.check(&rescue, is_forced) {
+                    Ok(()) => rescues.push(rescue),
+                    Err(reason) => refusals.push(reason),
+                }
+            }
+        }
+        (rescues, refusals)
+    }
+
     /// Returns the volumes to delete, or the reason for each that must stay.
     pub fn plan(&self, request: &Request) -> Result<Vec<Rescue>, Vec<String>> {
         let (mut rescues, mut refusals) = (Vec::new(), Vec::new());
@@ -97,16 +125,7 @@ impl Inventory<'_> {
             (one.name == name || name.split_once('/') == Some((&one.pool, &one.name)))
                 && member.is_none_or(|member| one.is_on(member))
         });
-        let mut found = named.filter_map(|volume| {
-            let unit = Unit::parse(volume.config.get(DATA_OF)?)?;
-            let origin = volume.config.get(ORIGIN)?.clone();
-            disposal::is_rescue(self.fleet, &unit, volume).then(|| Rescue {
-                risk: self.risk(&unit, volume, &origin),
-                volume: volume.clone(),
-                unit,
-                origin,
-            })
-        });
+        let mut found = named.filter_map(|volume| self.rescue(volume));
         match (found.next(), found.next()) {
             (Some(only), None) => Ok(only),
             (Some(one), Some(other)) => Err(format!(
@@ -117,6 +136,17 @@ impl Inventory<'_> {
                 "{name:?} is no rescue volume. `homelabctl status` lists them"
             )),
         }
+    }
+
+    fn rescue(&self, volume: &StoredVolume) -> Option<Rescue> {
+        let unit = Unit::parse(volume.config.get(DATA_OF)?)?;
+        let origin = volume.config.get(ORIGIN)?.clone();
+        disposal::is_rescue(self.fleet, &unit, volume).then(|| Rescue {
+            risk: self.risk(&unit, volume, &origin),
+            volume: volume.clone(),
+            unit,
+            origin,
+        })
     }
 
     fn check(&self, rescue: &Rescue, is_forced: bool) -> Result<(), String> {
@@ -295,6 +325,40 @@ mod tests {
         let planned = inventory.plan(&request).expect("two volumes");
         let names = Vec::from_iter(planned.into_iter().map(|one| one.volume.name));
         assert_eq!(names, [NAME, "homelab.rescue.7.1"]);
+    }
+
+    #[test]
+    fn an_outage_stands_for_the_volumes_that_it_has_left_and_keeps_the_last_holders() {
+        let named = |name: &str, origin: &str| {
+            let keys = [(ROLE, "rescue"), (DATA_OF, "app-db"), (ORIGIN, origin)];
+            volume(name, "m1", &keys)
+        };
+        let volumes = &[
+            rescue("m1"),
+            named("homelab.rescue.7.1", "db-lost"),
+            // A restore has left this one.
+            named("homelab.rescue.8.0", "db-data"),
+            live("m2"),
+        ];
+        for (is_from_outage, member, is_forced, expected) in [
+            (true, "m1", false, (vec![NAME], 1)),
+            (true, "m1", true, (vec![NAME, "homelab.rescue.7.1"], 0)),
+            (true, "m2", true, (vec![], 0)),
+            (false, "m1", true, (vec![], 0)),
+        ] {
+            let mut fleet = fleet();
+            for (_, record) in fleet.data.values_mut() {
+                record.points[0].is_from_outage = is_from_outage;
+            }
+            let inventory = Inventory {
+                fleet: &fleet,
+                members: &[],
+                volumes,
+            };
+            let (rescues, refusals) = inventory.plan_outage(member, is_forced);
+            let names = Vec::from_iter(rescues.iter().map(|one| one.volume.name.as_str()));
+            assert_eq!((names, refusals.len()), expected, "{refusals:?}");
+        }
     }
 
     #[test]

@@ -12,12 +12,25 @@ use domain_spec::stack;
 
 use super::{disposal, lost, rescue, unused};
 
+const PAUSE: &str = " Until then, the agent deletes no old backups.";
+
 #[derive(Debug, Clone, Default)]
 pub struct VolumeFindings {
     lost: BTreeMap<Unit, Finding>,
     rescued: Vec<(Unit, Finding)>,
+    /// The rescue volumes that outages have left, by member.
+    outages: BTreeMap<String, Vec<OutageRescue>>,
     /// Each note, with the units whose status shows it.
     notes: Vec<(BTreeSet<Unit>, Finding)>,
+}
+
+#[derive(Debug, Clone)]
+struct OutageRescue {
+    unit: Unit,
+    volume: StoredVolume,
+    /// The problem that reports the volume if the outage has left no other.
+    problem: Finding,
+    pauses_retention: bool,
 }
 
 impl VolumeFindings {
@@ -60,9 +73,7 @@ impl VolumeFindings {
             );
             if disposal::is_rescue(fleet, &unit, volume) && !fleet.moves.contains_key(&unit) {
                 let delete = rescue::delete_command(volume, volumes);
-                let pause = fleet
-                    .backup(&unit)
-                    .map_or("", |_| " Until then, the agent deletes no old backups.");
+                let pause = fleet.backup(&unit).map_or("", |_| PAUSE);
                 let arguments = if units.contains(&unit) {
                     unit.argument()
                 } else {
@@ -74,7 +85,17 @@ impl VolumeFindings {
                 let problem =
                     Finding::new(format!("The {unit} has a rescue volume, {place}"), help)
                         .about(Object::Volume(place));
-                findings.rescued.push((unit, problem));
+                if rescue::is_from_outage(fleet, &unit, volume) {
+                    let rescues = findings.outages.entry(volume.member.clone()).or_default();
+                    rescues.push(OutageRescue {
+                        unit,
+                        volume: volume.clone(),
+                        problem,
+                        pauses_retention: !pause.is_empty(),
+                    });
+                } else {
+                    findings.rescued.push((unit, problem));
+                }
             } else if Role::Standby.set_of(volume).is_some() && fleet.standby(&unit).is_none() {
                 let note = Finding::new(
                     format!("Nothing updates the copy {place} of {unit}"),
@@ -124,12 +145,47 @@ impl VolumeFindings {
                 .filter(|(unit, _)| only.is_none_or(|only| only == *unit))
                 .map(|(_, problem)| problem.clone()),
         );
+        let outages = self.outages.iter();
+        report
+            .problems
+            .extend(outages.filter_map(|(member, all)| outage_problem(member, all, only)));
         let notes = self
             .notes
             .iter()
             .filter(|(units, _)| only.is_none_or(|only| units.contains(only)));
         report.notes.extend(notes.map(|(_, note)| note.clone()));
     }
+}
+
+/// Returns one problem for all volumes. Its object stays the same while their number grows, so it is notified once.
+fn outage_problem(member: &str, all: &[OutageRescue], only: Option<&Unit>) -> Option<Finding> {
+    let is_wanted = |one: &&OutageRescue| only.is_none_or(|only| *only == one.unit);
+    let rescues = Vec::from_iter(all.iter().filter(is_wanted));
+    let object = Object::Outage(member.to_owned());
+    if rescues.len() < 2 {
+        return Some(rescues.first()?.problem.clone().about(object));
+    }
+    let line = |OutageRescue { unit, volume, .. }: &&OutageRescue| {
+        format!("The {unit} has left {}/{}.", volume.pool, volume.name)
+    };
+    let names = Vec::from_iter(rescues.iter().map(|one| one.volume.name.as_str()));
+    let arguments = match only {
+        Some(_) => format!("{} --member {member}", names.join(" ")),
+        None => format!("--outage {member}"),
+    };
+    let pauses_retention = rescues.iter().any(|one| one.pauses_retention);
+    let help = format!(
+        "They hold the writes that the failover has lost; see `homelabctl history`. When you no longer need them, run `homelabctl delete-rescue {arguments}`.{}",
+        if pauses_retention { PAUSE } else { "" }
+    );
+    let summary = format!(
+        "The outage of {member} has left {} rescue volumes",
+        rescues.len()
+    );
+    Some(Finding {
+        reason: Some(Vec::from_iter(rescues.iter().map(line)).join("\n")),
+        ..Finding::new(summary, help).about(object)
+    })
 }
 
 fn owner(fleet: &Fleet, volume: &StoredVolume) -> Option<Unit> {

@@ -237,7 +237,7 @@ pub(super) fn poll_interval(waiting: &Waiting) -> Duration {
 }
 
 /// Executes a step and records its result for the next decision.
-async fn perform(
+pub(super) async fn perform(
     context: &Context,
     spec: &MemberSpec,
     candidate: &Candidate,

@@ -2,6 +2,7 @@
 
 use core::time::Duration;
 
+use domain_fleet::data::DataRecord;
 use domain_fleet::data::point::Point;
 use domain_fleet::site::Site;
 use domain_fleet::store::history::EventKind;
@@ -21,6 +22,7 @@ impl Mover<'_> {
     pub(super) async fn clean_up(&self) -> Result<(), Error> {
         let (cluster, fence) = (&self.context.cluster, self.fence());
         let site = self.site_for_clean_up().await?;
+        self.note_home(&site).await?;
         for (app, seen) in &site.apps {
             let changes = autostart::changes(&site.fleet.app(app), seen);
             retry_transient(|| protection::autostart::set(&self.context, &changes)).await?;
@@ -69,6 +71,19 @@ impl Mover<'_> {
             disposal::execute(&fence, volume, &disposal_of(volume, &site)).await?;
         }
         Ok(())
+    }
+
+    async fn note_home(&self, site: &Site) -> Result<(), Error> {
+        let unit = &self.record.unit;
+        let note = |record: &mut DataRecord| record.note_home(&self.record, &site.fleet);
+        let before = site.fleet.data_of(unit).cloned().unwrap_or_default();
+        let mut after = before.clone();
+        note(&mut after);
+        if after == before {
+            return Ok(());
+        }
+        self.fence().check_now().await?;
+        Box::pin(protection::record::update(&self.context, unit, note)).await
     }
 
     /// Deletions need a new read: a request may have waited for a member that was removed meanwhile.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use domain_fleet::unit::Unit;
 use domain_protection::moves::{Departure, Request, evacuation_requests};
+use domain_spec::value::issue::Issue;
 use futures_util::FutureExt as _;
 
 use super::{dry_run, log, settle, site};
@@ -32,10 +33,9 @@ pub async fn movable(
             Departure::Stays => false,
             // An unfinished move fails each dry run, until `away_from` has ended it.
             Departure::IfPossible if !site.fleet.moves.contains_key(&unit) => {
-                match possible_move(cluster, &unit, member).boxed().await {
-                    Err(Error::Preflight { .. }) => false,
-                    found => found.map(|_| true)?,
-                }
+                obstacles_to_leaving(cluster, &unit, member)
+                    .await?
+                    .is_none()
             }
             Departure::IfPossible | Departure::Required => true,
         };
@@ -44,6 +44,18 @@ pub async fn movable(
         }
     }
     Ok(movable)
+}
+
+/// Returns why a unit can't move off `member` to any other one.
+pub(crate) async fn obstacles_to_leaving(
+    cluster: &Cluster,
+    unit: &Unit,
+    member: &str,
+) -> Result<Option<Vec<Issue>>, Error> {
+    match possible_move(cluster, unit, member).boxed().await {
+        Err(Error::Preflight { issues, .. }) => Ok(Some(issues)),
+        found => found.map(|_| None),
+    }
 }
 
 /// Moves a unit off `member`.

@@ -14,6 +14,28 @@ use crate::{observe, volume_copy};
 
 /// Returns the volumes that [`delete`] would delete, and changes nothing.
 pub async fn plan(cluster: &Cluster, request: &Request) -> Result<Vec<Rescue>, Error> {
+    with_inventory(cluster, |inventory| inventory.plan(request))
+        .await?
+        .map_err(|reasons| Error::refused(format!("{}. Nothing was deleted", reasons.join("; "))))
+}
+
+/// Returns the volumes that outages have left on `member` and that may go, and the reason for each that must stay.
+pub async fn plan_outage(
+    cluster: &Cluster,
+    member: &str,
+    is_forced: bool,
+) -> Result<(Vec<Rescue>, Vec<String>), Error> {
+    with_inventory(cluster, |inventory| {
+        inventory.plan_outage(member, is_forced)
+    })
+    .await
+}
+
+/// Reads the volumes, the records and the members, and lets `decide` choose from them.
+pub(crate) async fn with_inventory<T>(
+    cluster: &Cluster,
+    decide: impl FnOnce(&Inventory<'_>) -> T,
+) -> Result<T, Error> {
     // This list shows whether there are root disks among the volumes.
     observe::list(cluster).await?;
     // The records come second, because a move is on record before it renames a volume.
@@ -24,9 +46,7 @@ pub async fn plan(cluster: &Cluster, request: &Request) -> Result<Vec<Rescue>, E
         members: &snapshot.listing.members,
         volumes: &volumes,
     };
-    inventory
-        .plan(request)
-        .map_err(|reasons| Error::refused(format!("{}. Nothing was deleted", reasons.join("; "))))
+    Ok(decide(&inventory))
 }
 
 /// Returns the names of the snapshots that go with a volume.

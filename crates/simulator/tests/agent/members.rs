@@ -110,7 +110,7 @@ async fn only_the_primary_acts_and_a_rollout_waits_for_its_restore() {
     site.expect_quiet(200).await;
     site.expect_reported(&format!("only the one on {member} may"))
         .await;
-    site.expect_reported(&format!("incus cluster restore {member}"))
+    site.expect_reported(&format!("homelabctl evacuate {member} --end"))
         .await;
     site.ask(&state, json!({ "action": "restore" })).await;
     site.settles_within(60).await;

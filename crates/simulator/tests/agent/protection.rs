@@ -6,6 +6,7 @@ mod backups;
 mod blockers;
 mod changes;
 mod failover;
+mod homes;
 mod last_holders;
 mod losses;
 mod maintenance;

@@ -155,7 +155,7 @@ fn subject(finding: &Finding) -> Option<App> {
 }
 
 fn is_rescue(finding: &Finding) -> bool {
-    finding.summary.contains("has a rescue volume")
+    finding.summary.contains("has a rescue volume") || finding.summary.ends_with("rescue volumes")
 }
 
 async fn recover(world: &Rc<World>) -> Result<(), Failure> {

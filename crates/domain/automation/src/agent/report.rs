@@ -153,11 +153,11 @@ fn report_cluster(view: &FleetView<'_>, report: &mut Report) {
             MemberStatus::Online => {}
             MemberStatus::Evacuated if view.is_evacuated_and_silent(member) => report.notes.push(Finding::new(
                 format!("Member {name} is evacuated, and doesn't answer"),
-                format!("Unless you have switched it off, check its power and network. Then run `incus cluster restore {name}`."),
+                format!("Unless you have switched it off, check its power and network. Then run `homelabctl evacuate {name} --end`."),
             )),
             MemberStatus::Evacuated => report.notes.push(Finding::new(
                 format!("Member {name} is evacuated"),
-                format!("When the member's maintenance is over, run `incus cluster restore {name}`. If you have declared its `state`, apply `state = \"online\"` instead."),
+                format!("When the member's maintenance is over, run `homelabctl evacuate {name} --end`. If you have declared its `state`, apply `state = \"online\"` instead."),
             )),
             MemberStatus::Offline if view.fleet.rebooting() == Some(name) => report.problems.push(Finding::new(format!("Member {name} is rebooting"), "Wait until it is back.")),
 MemberStatus::Offline | MemberStatus::Other => report.problems.push(Finding::new(

@@ -63,6 +63,9 @@ pub struct Point {
     /// The size of the files in a backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bytes: Option<u64>,
+    /// Whether this is the data that a fenced member had when its unit went on elsewhere.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub is_from_outage: bool,
     #[serde(flatten)]
     pub unknown: UnknownFields,
 }
@@ -81,6 +84,7 @@ impl Point {
             images: Images::new(),
             took_ms: None,
             bytes: None,
+            is_from_outage: false,
             unknown: UnknownFields::new(),
         }
     }

@@ -18,7 +18,10 @@ impl DataRecord {
         else {
             return;
         };
-        let rescue = moving.rescue_point(now);
+        let rescue = Point {
+            is_from_outage: moving.abandons(),
+            ..moving.rescue_point(now)
+        };
         let is_awaited = |point: &Point| {
             self.stale
                 .iter()
@@ -40,6 +43,8 @@ impl DataRecord {
             .filter(|point| point.set.is_none())
             .for_each(|point| point.set.clone_from(&rescue.set));
         if moving.abandons() {
+            // A failover has no way back, and another one may replace it before its clean-up.
+            self.note_home(moving, &site.fleet);
             let mut workloads = Workloads::new();
             for (app, workload) in moving.old_workloads(site) {
                 workloads

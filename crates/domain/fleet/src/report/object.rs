@@ -28,6 +28,8 @@ pub enum Object {
     Pool(String),
     /// A storage volume, as `pool/name`.
     Volume(String),
+    /// The rescue volumes that an outage has left on a member.
+    Outage(String),
     /// An image that the agent looks up, or its server.
     Image(String),
     /// A `homelabctl sync`, by its name.
@@ -58,6 +60,7 @@ impl fmt::Display for Object {
             Self::PrivateNetwork(name) => write!(formatter, "private network {name}"),
             Self::Pool(name) => write!(formatter, "pool {name}"),
             Self::Volume(name) => write!(formatter, "volume {name}"),
+            Self::Outage(name) => write!(formatter, "rescue volumes of {name}"),
             Self::Image(name) => write!(formatter, "image {name}"),
             Self::Sync(name) => write!(formatter, "sync {name}"),
             Self::Device(name) => write!(formatter, "device {name}"),

@@ -184,16 +184,24 @@ fn settings(spec: &MemberSpec, member: &Member, gaps: &mut Vec<Difference>) {
 }
 
 fn state(spec: &MemberSpec, member: &Member, gaps: &mut Vec<Difference>) {
-    let name = member.name.clone();
-    let (words, repair) = match (spec.state, member.status) {
-        (Some(State::Evacuated), Status::Online) => ("evacuated", evacuation(member)),
-        (Some(State::Online), Status::Evacuated) => ("online", Step::Restore { name }),
-        _ => return,
+    let Some(state) = spec.state else {
+        return;
     };
-    gaps.push(Difference {
-        description: format!("state {words}"),
-        repair: Some(repair),
-    });
+    gaps.extend(step_to_state(state, member).map(|step| Difference {
+        description: format!("state {}", state.as_str()),
+        repair: Some(step),
+    }));
+}
+
+/// Returns the next step that evacuates or restores a member, unless it has that state.
+pub(super) fn step_to_state(state: State, member: &Member) -> Option<Step> {
+    match (state, member.status) {
+        (State::Evacuated, Status::Online) => Some(evacuation(member)),
+        (State::Online, Status::Evacuated) => Some(Step::Restore {
+            name: member.name.clone(),
+        }),
+        _ => None,
+    }
 }
 
 /// Returns the next step that empties a member. Incus's own evacuation comes last, because it can't move local volumes.

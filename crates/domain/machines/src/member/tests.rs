@@ -3,6 +3,7 @@
 mod capacity;
 mod claims;
 mod document;
+mod evacuating;
 mod joining;
 mod leftovers;
 mod listed;

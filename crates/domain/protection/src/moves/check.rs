@@ -139,7 +139,7 @@ fn app(
     if let (Unit::App(_), Some(stack)) = (&plan.request.unit, &spec.stack) {
         refuse(
             format!("App {name} belongs to stack {stack}"),
-            &format!("Move the whole stack: `homelabctl move --stack {stack} {to}`."),
+            &format!("Move the whole stack: `homelabctl move --stack {stack} {to} --allow-stop`."),
         );
     }
     if plan.request.replica.is_some()

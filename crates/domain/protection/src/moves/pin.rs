@@ -50,8 +50,21 @@ pub fn kept_member_warning(
         format!("The {unit} was moved to {member}, and stays there"),
         format!(
             "The configuration still names {declared}. Change that line to:\n\n  member = {member:?}\n\nTo move it back instead, \
-             run `homelabctl move {flag}{} {declared}`.",
+             run `homelabctl move {flag}{} {declared} --allow-stop`.",
             unit.name()
         ),
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_printed_way_back_allows_the_stop_that_it_needs() {
+        let unit = Unit::Stack("news".to_owned());
+        let warning = kept_member_warning(&unit, Some("m3"), Some("m2")).expect("a warning");
+        let command = "`homelabctl move --stack news m2 --allow-stop`";
+        assert!(warning.detail.contains(command), "{}", warning.detail);
+    }
 }

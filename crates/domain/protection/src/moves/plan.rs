@@ -16,7 +16,7 @@ use super::{check, effects};
 pub struct Request {
     pub unit: Unit,
     pub to: String,
-    /// Moves only the workloads of this member.
+    /// The member that an evacuation or a reboot empties. Only its workloads move, and it stays their home.
     pub from: Option<String>,
     /// Moves only this replica: its ordinal.
     pub replica: Option<String>,
@@ -123,6 +123,7 @@ impl Plan {
         Some(MoveRecord {
             place,
             reason: reason.clone(),
+            empties_member: self.request.from.is_some(),
             deletable: before.unwrap_or_default(),
             ..MoveRecord::new(unit, &site.facts.project, copy, author, run)
         })

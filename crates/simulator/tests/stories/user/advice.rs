@@ -1,7 +1,7 @@
 //! Finds the commands in what `status` or a failed command prints, and runs them.
 
 use domain_fleet::data::point::PointKind;
-use reconcile::protection::restore;
+use reconcile::protection::{rescue, restore};
 use reconcile::update;
 use serde_json::json;
 
@@ -33,6 +33,8 @@ pub(crate) enum Advice {
         instance: String,
     },
     DeleteRescue(String),
+    /// Deletes the rescue volumes that outages have left on this member.
+    DeleteOutage(String),
     DeleteVolume {
         name: String,
         member: String,
@@ -85,6 +87,9 @@ fn parse_command(command: &str, sentence: &str, subject: Option<App>) -> Option<
             action: action.to_owned(),
             instance: instance.to_owned(),
         },
+        ["homelabctl", "delete-rescue", "--outage", member] => {
+            Advice::DeleteOutage(member.to_owned())
+        }
         ["homelabctl", "delete-rescue", name] => Advice::DeleteRescue(name.to_owned()),
         ["homelabctl", "delete-rescue", name, "--member", member]
         | [
@@ -145,6 +150,12 @@ impl User {
                 let volumes = world.volumes();
                 if let Some(volume) = volumes.iter().find(|one| one.name == name) {
                     world.delete_volume(&name, &volume.member).await;
+                }
+            }
+            Advice::DeleteOutage(member) => {
+                let planned = rescue::plan_outage(&self.context.cluster, &member, true);
+                for rescue in Box::pin(planned).await?.0 {
+                    world.delete_volume(&rescue.volume.name, &member).await;
                 }
             }
             Advice::DeleteVolume { name, member } => world.delete_volume(&name, &member).await,

@@ -4,6 +4,7 @@
 //! request, and the next call continues from the state in Incus.
 
 mod attempts;
+mod copies;
 mod entry;
 pub mod evacuation;
 mod execute;

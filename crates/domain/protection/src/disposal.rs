@@ -4,12 +4,13 @@ use domain_fleet::data::DataRecord;
 use domain_fleet::data::point::PointKind;
 use domain_fleet::moves::MoveRecord;
 use domain_fleet::moves::volumes::Rename;
+use domain_fleet::observation::{Member, MemberStatus};
 use domain_fleet::site::Site;
 use domain_fleet::store::Fleet;
 use domain_fleet::unit::Unit;
-use domain_fleet::volume_copy::{DATA_OF, ORIGIN, ROLE, Role, StoredVolume};
+use domain_fleet::volume_copy::{DATA_ID, DATA_OF, ORIGIN, ROLE, Role, Source, StoredVolume};
 
-/// The work that has ended, and cleans up.
+/// The work that cleans up.
 #[derive(Debug, Clone, Copy)]
 pub enum Occasion<'a> {
     /// A round of the standby.
@@ -18,6 +19,8 @@ pub enum Occasion<'a> {
     Move(&'a MoveRecord, &'a Site),
     /// A destroy that has deleted the live volumes with these names.
     Destroy(&'a [String]),
+    /// The volume's member is about to leave the cluster, which has these members and volumes.
+    Removal(&'a [Member], &'a [StoredVolume]),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -61,6 +64,23 @@ pub fn decide(
             .config
             .get(ORIGIN)
             .is_some_and(|origin| deleted.contains(origin)),
+        (Occasion::Removal(members, volumes), Some(set)) => {
+            let is_elsewhere = |live: &&StoredVolume| {
+                let is_online = |one: &Member| one.status == MemberStatus::Online;
+                volume.config.get(ORIGIN) == Some(&live.name)
+                    && live.member != volume.member
+                    && !fleet.is_outdated(live)
+                    && members
+                        .iter()
+                        .any(|one| one.name == live.member && is_online(one))
+            };
+            // A failover or a restore may be cloning the copy.
+            volume.users.is_empty()
+                && fleet.unreadable_of(unit).is_none()
+                && fleet.moving_units().all(|other| other != *unit)
+                && (record.zip(volumes.iter().find(is_elsewhere)))
+                    .is_some_and(|(record, live)| has_only_data_of(record, set, live))
+        }
         (Occasion::Move(moving, site), None) => is_leftover(moving, site, volume),
         _ => false,
     };
@@ -127,6 +147,21 @@ fn is_displaced(record: &DataRecord, set: &str) -> bool {
     !is_used && (has_copy || record.incomplete_set.as_deref() == Some(set))
 }
 
+/// Whether a set of the standby holds only earlier states of `live`, and none that a restore or a loss has replaced.
+fn has_only_data_of(record: &DataRecord, set: &str, live: &StoredVolume) -> bool {
+    let is_same_data =
+        |old: &Source| old.name == live.name && old.keys.get(DATA_ID) == live.config.get(DATA_ID);
+    let mut copies = record.newest(PointKind::Copy);
+    match copies.find(|copy| copy.set.as_deref() == Some(set)) {
+        Some(copy) => record.is_after_switch(copy) && copy.volumes.iter().any(is_same_data),
+        None => {
+            let current = record.standby.as_ref().map(|state| &state.copy);
+            current.is_some_and(|copy| copy.id == set && copy.volumes.iter().any(is_same_data))
+                || is_displaced(record, set)
+        }
+    }
+}
+
 /// Whether `volume` is a temporary volume of a move, or an old volume whose successor exists and answers.
 fn is_leftover(moving: &MoveRecord, site: &Site, volume: &StoredVolume) -> bool {
     let set = |role: Role| role.set_of(volume).filter(|_| role.is_role_of(volume));
@@ -140,3 +175,6 @@ fn is_leftover(moving: &MoveRecord, site: &Site, volume: &StoredVolume) -> bool 
         None => set(Role::Copy).or(set(Role::Clone)).is_some(),
     }
 }
+
+#[cfg(test)]
+mod tests;

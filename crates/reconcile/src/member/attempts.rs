@@ -19,6 +19,7 @@ use tokio::time::Instant;
 use crate::error::{Error, StepError};
 
 const MAX_BUSY_EVACUATIONS: u32 = 5;
+const MAX_LATE_COPIES: u32 = 10;
 
 /// The history of one member operation.
 #[derive(Debug, Clone, Default)]
@@ -35,6 +36,10 @@ pub struct Attempts {
     steps: u32,
     /// The evacuations that have failed because an instance was busy.
     busy_evacuations: u32,
+    /// Whether this operation has deleted standby copies.
+    has_deleted_copies: bool,
+    /// The removals that have failed because the agent had begun another copy.
+    late_copies: u32,
     /// Whether a pass returns before it enters a new state, so that the caller can show that state.
     announces: bool,
     /// The keyword of the last state that a pass has returned for.
@@ -116,6 +121,7 @@ impl Attempts {
         self.steps += counted(step);
         match step {
             Step::Join(_) => self.history.asked_to_join = true,
+            Step::DeleteCopies { .. } => self.has_deleted_copies = true,
             Step::Remove { force: true, .. } => self.history.forced_out = true,
             _ => {}
         }
@@ -139,6 +145,14 @@ impl Attempts {
                 self.busy_evacuations += 1
             }
             Step::Remove { .. } if self.record_sole_images(&message) => {}
+            // The agent can begin a copy between the last read and the removal.
+            Step::Remove { .. }
+                if self.has_deleted_copies
+                    && message.contains("ode still has")
+                    && self.late_copies < MAX_LATE_COPIES =>
+            {
+                self.late_copies += 1
+            }
             _ => {
                 // A join request that never reached the machine doesn't count as an attempt.
                 self.history.asked_to_join = self.asked_before;

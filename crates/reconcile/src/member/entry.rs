@@ -7,7 +7,7 @@ use domain_fleet::member::MemberSpec;
 use domain_fleet::store::entry::{Applied, Document as _, Kind, ResumeInfo, RevisionName};
 use domain_fleet::store::member::{MemberDocument, MemberEntry};
 use domain_machines::member::claim::{
-    Claimant, EntryAction, RemovalAction, claim, claim_pending, removal_action,
+    Claimant, EntryAction, RemovalAction, claim, claim_pending, first_tombstone, removal_action,
 };
 use serde_json::Value as Json;
 
@@ -207,6 +207,16 @@ impl Tombstone {
             .cloned();
         // A tombstone keeps the fields of its entry, so a repeated removal gets the same answer.
         Ok(entry.is_some_and(|entry| entry.resume_info.is_some() && entry.applied.is_none()))
+    }
+
+    /// Lets [`write_or_check`](Self::write_or_check) write a tombstone even if the member has no entry.
+    pub(super) fn require(&mut self, spec: &MemberSpec) {
+        if let Some(found) = &mut self.found
+            && found.action == RemovalAction::Nothing
+        {
+            let entry = first_tombstone(spec.into(), self.owner.as_deref(), clock::now());
+            found.action = RemovalAction::WriteTombstone(Box::new(entry));
+        }
     }
 
     /// Writes the tombstone, or checks that it is still the highest revision.

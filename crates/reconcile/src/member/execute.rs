@@ -8,6 +8,7 @@ use domain_machines::install::seed::{TOKEN_EXPIRY, TOKEN_EXPIRY_KEY};
 use domain_machines::member::observation::Candidate;
 use domain_machines::member::step::Step;
 use domain_workloads::rollout::grace::Grace;
+use futures_util::future::join_all;
 use incus::certificate_store::{self, Kind};
 use incus::cluster::member::{self, MemberPut, Removal};
 use incus::cluster::{group, token};
@@ -20,6 +21,7 @@ use crate::app::rollout::execute::{delete, unguarded};
 use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::error::{Error, StepError, ignore_not_found};
+use crate::volume_copy;
 
 type Done = Result<(), Error>;
 
@@ -114,6 +116,10 @@ pub(super) async fn execute(
         Step::DeleteCache(cache) => {
             let request = volume::delete(&cache.pool, &cache.name).project(&cache.project);
             ignore_not_found(incus.send(request.target(&cache.member)).await)
+        }
+        Step::DeleteCopies { volumes, .. } => {
+            let deletions = volumes.iter().map(|one| volume_copy::delete(&incus, one));
+            join_all(deletions).await.into_iter().collect()
         }
         Step::DeleteWorkload { workload, .. } => {
             let seen = match cluster

@@ -188,6 +188,12 @@ pub async fn remove(
             seen.primary = fleet
                 .agent()
                 .and_then(|(_, record)| record.spec()?.primary.clone());
+            let mut answering = seen.members.iter_mut().filter(|one| one.server.is_some());
+            if let Some(member) = answering.find(|one| one.name == spec.name)
+                && !fleet.data.is_empty()
+            {
+                Box::pin(super::copies::observe(cluster, member)).await?;
+            }
         }
         attempts.update_timers(spec, &observation);
         attempts.record_other_removals(changes.others_leave());
@@ -209,6 +215,10 @@ pub async fn remove(
             Removal::Do(step) => {
                 if deadline.is_expired() {
                     return Err(stopped(spec, &step));
+                }
+                // Without a tombstone, the agent would create the workload again.
+                if matches!(step, Step::DeleteWorkload { .. }) && fleet.agent().is_some() {
+                    tombstone.require(spec);
                 }
                 tombstone.write_or_check(cluster).await?;
                 perform(context, spec, &observation.candidate, &step, attempts).await?;

@@ -16,6 +16,7 @@ mod readiness;
 mod reboots;
 mod records;
 mod reloads;
+mod removal;
 mod restore;
 mod restore_test;
 mod root_disk;

@@ -126,6 +126,22 @@ pub fn removal_action(
     }
 }
 
+/// Returns the tombstone of a member that has no entry, because it was only imported.
+pub fn first_tombstone(declared: MemberDocument, owner: Option<&str>, now: Moment) -> MemberEntry {
+    Entry {
+        revision: 1,
+        spec: Some(declared),
+        unread: None,
+        resume_info: None,
+        owner: owner.unwrap_or_default().to_owned(),
+        created: Some(now),
+        applied: None,
+        executor: Executor::Provider,
+        project: None,
+        deleted: Some(now),
+    }
+}
+
 /// Whether `owner` has an interrupted change or removal to finish.
 pub fn has_unfinished_change(highest: Option<&MemberEntry>, owner: Option<&str>) -> bool {
     highest.is_some_and(|entry| {

@@ -11,6 +11,7 @@ use domain_fleet::member::Address;
 use domain_fleet::member::os::OsSettings;
 use domain_fleet::store::trust::TrustKind;
 use domain_fleet::unit::Unit;
+use domain_fleet::volume_copy::StoredVolume;
 
 pub use candidate::{Candidate, Server, System};
 pub use parse::Roles;
@@ -69,10 +70,23 @@ pub struct Member {
     /// The apps and stacks on the member that need a move of their own to leave it, and allow its stop. Each has the
     /// names of its volumes there.
     pub movable: BTreeMap<Unit, BTreeSet<String>>,
+    /// The standby copies on the member. Only a removal reads them.
+    pub copies: Vec<StandbyCopy>,
+    /// A unit whose copy to the member is running. Only a removal reads it.
+    pub receives: Option<Unit>,
     /// The fingerprints of images that only this member has. Incus reveals them only when it refuses a removal.
     pub sole_images: BTreeSet<String>,
     /// Names of daemon volumes that could not be deleted because the running daemon uses them.
     pub busy_volumes: BTreeSet<String>,
+}
+
+/// A volume or a root disk to which the agent copies the data of a unit.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StandbyCopy {
+    pub unit: Unit,
+    pub volume: StoredVolume,
+    /// Whether another online member has the live data, so that the copy may go.
+    pub is_spare: bool,
 }
 
 /// The status of a cluster member in Incus.

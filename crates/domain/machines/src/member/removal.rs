@@ -6,6 +6,7 @@ mod decision;
 use std::collections::{BTreeMap, BTreeSet};
 
 use domain_fleet::member::{MemberSpec, OnDestroy, daemon_key};
+use domain_fleet::root_disk::carrier;
 use domain_fleet::volume_copy;
 
 use super::drift;
@@ -20,8 +21,8 @@ pub use decision::{Refusal, Removal, Waiting, Warning};
 /// Chooses the next step of a removal. `applied` is the `on_destroy` of the last apply.
 ///
 /// Without `force`, the removal is refused while the member holds the user's instances, volumes or images. For an empty
-/// member, the steps unset the `storage.*_volume` keys and delete the daemon volumes and per-node workloads. They then
-/// remove the join token, the metrics certificate and finally the member.
+/// member, the steps unset the `storage.*_volume` keys and delete the daemon volumes, the per-node workloads and the spare
+/// standby copies. They then remove the join token, the metrics certificate and finally the member.
 ///
 /// A machine doesn't learn of a forced removal, or of a removal during which Incus crashes. Such a machine can still
 /// write to the cluster's database. The result then has [`Warning::Alive`], or [`Warning::MayBeAlive`] if unreachable.
@@ -158,13 +159,20 @@ fn decide_online(
     }
     let names = |set: &BTreeSet<String>| set.iter().cloned().collect::<Vec<_>>();
     let (ours, mut foreign) = volumes(spec, cluster, member);
+    let movable = || member.movable.iter().filter(|_| applied.evacuate);
+    // The copy of a unit that moves away is checked again after that move.
+    let copies = Vec::from_iter(member.copies.iter().filter_map(|copy| {
+        (copy.is_spare || movable().any(|(unit, _)| *unit == copy.unit)).then_some(&copy.volume)
+    }));
     let moved = || {
-        member
-            .movable
-            .values()
-            .flatten()
-            .filter(|_| applied.evacuate)
+        let live = movable().flat_map(|(_, volumes)| volumes);
+        live.chain(copies.iter().map(|copy| &copy.name))
     };
+    // The copy of a root disk is an instance.
+    let mut instances = member.instances.clone();
+    for copy in &copies {
+        instances.retain(|name| copy.config.get(carrier::INSTANCE) != Some(name));
+    }
     // A path is `pool/volume` or `pool/volume/snapshot`.
     foreign.retain(|path| !moved().any(|volume| path.split('/').nth(1) == Some(volume)));
     let foreign = (!foreign.is_empty()).then_some(Refusal::Volumes(foreign));
@@ -178,15 +186,15 @@ fn decide_online(
     if applied.evacuate && !member.movable.is_empty() {
         return Removal::Do(drift::evacuation(member));
     }
-    if !member.instances.is_empty() {
+    if !instances.is_empty() {
         let evacuated = member.status == Status::Evacuated;
         return match (evacuated, applied.evacuate, applied.force) {
             (false, true, _) => Removal::Do(Step::Evacuate {
                 name: member.name.clone(),
             }),
             (_, _, true) => remove(spec, cluster, member, true),
-            (true, _, false) => Removal::Refuse(Refusal::Stuck(names(&member.instances))),
-            (false, false, false) => Removal::Refuse(Refusal::Instances(names(&member.instances))),
+            (true, _, false) => Removal::Refuse(Refusal::Stuck(names(&instances))),
+            (false, false, false) => Removal::Refuse(Refusal::Instances(names(&instances))),
         };
     }
     if lost.is_some() {
@@ -215,9 +223,9 @@ fn decide_online(
         (true, _) if is_reassigning_votes(cluster) && !has_stale_voter(cluster, history) => {
             Removal::Wait(Waiting::Votes)
         }
-        (true, _) => {
-            delete_next_workload(member).unwrap_or_else(|| remove(spec, cluster, member, false))
-        }
+        (true, _) => delete_next_workload(member)
+            .or_else(|| delete_copies(member))
+            .unwrap_or_else(|| remove(spec, cluster, member, false)),
         (false, true) => remove(spec, cluster, member, true),
         (false, false) => {
             let paths = ours
@@ -234,6 +242,22 @@ fn delete_next_workload(member: &Member) -> Option<Removal> {
         name: member.name.clone(),
         workload: workload.clone(),
     }))
+}
+
+/// The copies go last, and in one step. So they protect their apps if the removal is refused, and the agent has little
+/// time to make new ones.
+fn delete_copies(member: &Member) -> Option<Removal> {
+    if let Some(unit) = &member.receives {
+        return Some(Removal::Wait(Waiting::Copy(unit.clone())));
+    }
+    let spare = member.copies.iter().filter(|copy| copy.is_spare);
+    let volumes = Vec::from_iter(spare.map(|copy| copy.volume.clone()));
+    (!volumes.is_empty()).then(|| {
+        Removal::Do(Step::DeleteCopies {
+            name: member.name.clone(),
+            volumes,
+        })
+    })
 }
 
 /// Whether `member` is the database leader and should let other members be removed first. Removing the leader races

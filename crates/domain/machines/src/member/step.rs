@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use domain_fleet::member::Address;
 use domain_fleet::member::os::{OsSettings, Section};
 use domain_fleet::unit::Unit;
+use domain_fleet::volume_copy::StoredVolume;
 use domain_spec::certificate::Certificate;
 
 use crate::install::seed::{TOKEN_EXPIRY, TOKEN_EXPIRY_KEY};
@@ -63,6 +64,11 @@ pub enum Step {
     },
     /// Delete a cache of restic.
     DeleteCache(super::observation::Volume),
+    /// Delete standby copies on the member `name`.
+    DeleteCopies {
+        name: String,
+        volumes: Vec<StoredVolume>,
+    },
     /// Delete a daemon volume on the member `name`.
     DeleteVolume {
         name: String,
@@ -191,6 +197,14 @@ impl fmt::Display for Step {
                 "delete the cache {}/{} on {}",
                 volume.pool, volume.name, volume.member
             ),
+            Step::DeleteCopies { name, volumes } => {
+                let names = Vec::from_iter(volumes.iter().map(|one| one.name.as_str()));
+                write!(
+                    formatter,
+                    "delete the copies {} of {name}",
+                    names.join(", ")
+                )
+            }
             Step::DeleteVolume { name, pool, volume } => {
                 write!(formatter, "delete volume {pool}/{volume} of {name}")
             }

@@ -2,6 +2,7 @@
 
 use domain_fleet::operation::{self, Kind, Operation, Target};
 use domain_fleet::store::Fleet;
+use domain_fleet::unit::Unit;
 use domain_spec::value::moment::Moment;
 
 use crate::member::observation::Status;
@@ -55,6 +56,8 @@ pub enum Waiting {
     Votes,
     #[error("{0} is still running")]
     Operation(Operation),
+    #[error("the agent is copying {0} to the member")]
+    Copy(Unit),
 }
 
 impl Waiting {
@@ -67,7 +70,7 @@ impl Waiting {
             Waiting::Leaving => "leaving",
             Waiting::Others => "leaving-last",
             Waiting::Votes => "choosing-votes",
-            Waiting::Operation(_) => "waiting-for-operation",
+            Waiting::Operation(_) | Waiting::Copy(_) => "waiting-for-operation",
         }
     }
 }

@@ -1,6 +1,9 @@
 //! Tests the steps of a removal and the conditions that block it.
 
 use domain_fleet::member::{MemberSpec, OnDestroy};
+use domain_fleet::root_disk::carrier;
+use domain_fleet::unit::Unit;
+use domain_fleet::volume_copy::StoredVolume;
 
 use crate::member::fixtures::*;
 use crate::member::history::History;
@@ -224,4 +227,51 @@ fn a_dead_member_is_removed_only_on_demand_and_with_enough_voters_left() {
     check(outdated.clone(), NOTHING, "do: set storage.backups_volume");
     let also_unreachable = changed(outdated, |cluster| cluster.members[1].server = None);
     check(also_unreachable, NOTHING, "refuse: it does not answer");
+}
+
+#[test]
+fn spare_copies_go_last_and_other_copies_block_the_removal() {
+    const NAME: &str = "homelab.standby.7.0";
+    let db = || Unit::App("db".to_owned());
+    let with_copy = |observation, is_spare, change: fn(&mut Member)| {
+        let observation = with_volume(observation, "local", "default", NAME);
+        let snapshot = format!("{NAME}/homelab-standby-7");
+        let observation = with_volume(observation, "local", "default", &snapshot);
+        changed(observation, |cluster| {
+            let volume = StoredVolume {
+                name: NAME.to_owned(),
+                config: [(carrier::INSTANCE.to_owned(), "carrier".to_owned())].into(),
+                ..StoredVolume::default()
+            };
+            cluster.members[1].copies.push(StandbyCopy {
+                unit: db(),
+                volume,
+                is_spare,
+            });
+            change(&mut cluster.members[1]);
+        })
+    };
+    let empty = |is_spare, change| with_copy(no_volumes(three()), is_spare, change);
+    let delete = "do: delete the copies homelab.standby.7.0 of b";
+    let refuse = "refuse: it has the custom volumes local/homelab.standby.7.0";
+
+    check(empty(true, |_| {}), NOTHING, delete);
+    check(empty(true, |_| {}), FORCE, delete);
+    check(empty(false, |_| {}), EVACUATE, refuse);
+    check(with_copy(three(), true, |_| {}), NOTHING, "do: set storage");
+    let root_disk = empty(true, |member| member.instances = set(&["carrier"]));
+    check(root_disk, NOTHING, delete);
+    let other = empty(true, |member| member.instances = set(&["carrier", "web"]));
+    check(other, NOTHING, "refuse: it hosts web:");
+    let receiving = empty(true, |member| {
+        member.receives = Some(member.copies[0].unit.clone());
+    });
+    check(receiving, NOTHING, "wait: the agent is copying app db");
+    // After a move to the standby, the old copy is beside the live volume.
+    let beside = empty(false, |member| {
+        let unit = member.copies[0].unit.clone();
+        member.movable.insert(unit, set(&["db-data"]));
+    });
+    check(beside.clone(), EVACUATE, "do: move app db off b");
+    check(beside, NOTHING, refuse);
 }

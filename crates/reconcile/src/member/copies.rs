@@ -1,0 +1,36 @@
+//! Reads the standby copies of a member that leaves the cluster. `domain_protection::disposal` decides which may go.
+
+use domain_fleet::unit::Unit;
+use domain_fleet::volume_copy::{DATA_OF, Role, StoredVolume};
+use domain_machines::member::observation::{Member, StandbyCopy};
+use domain_protection::disposal::{Disposal, Occasion, decide};
+
+use crate::cluster::Cluster;
+use crate::error::Error;
+use crate::protection::rescue::with_inventory;
+
+/// Fills in the `copies` of `member`, and whether it `receives` one.
+pub(super) async fn observe(cluster: &Cluster, member: &mut Member) -> Result<(), Error> {
+    with_inventory(cluster, |inventory| {
+        let fleet = inventory.fleet;
+        let occasion = Occasion::Removal(inventory.members, inventory.volumes);
+        let copy = |volume: &StoredVolume| {
+            Role::Standby.set_of(volume)?;
+            let unit = Unit::parse(volume.config.get(DATA_OF)?)?;
+            Some(StandbyCopy {
+                is_spare: decide(fleet, &unit, volume, occasion) == Disposal::Delete,
+                volume: volume.clone(),
+                unit,
+            })
+        };
+        let volumes = inventory.volumes.iter();
+        let here = volumes.filter(|one| one.member == member.name);
+        member.copies = here.filter_map(copy).collect();
+        let is_running = |unit: &&Unit| {
+            let round = fleet.running_round(unit);
+            round.is_some_and(|set| set.to == member.name)
+        };
+        member.receives = fleet.data.keys().find(is_running).cloned();
+    })
+    .await
+}

@@ -8,6 +8,7 @@ mod features;
 mod fleet;
 mod interface;
 mod points;
+mod project;
 mod restore;
 mod servers;
 
@@ -61,8 +62,19 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "releases",
         needs: &[Need::X86, Need::Registry],
         seconds: 180,
-        tier: Tier::Test,
+        tier: Tier::Scenarios,
         run: |context| fleet::taken_over(context, &FOURTH),
+    },
+    Scenario {
+        name: "a_fleet_of_the_fifth_release_is_taken_over_as_it_is",
+        proves: "The current build opens a project of the fifth release's `init`, with its encrypted state and its secrets. \
+                 The plan changes only the agents. Its private network, `lan`, `subpath`, kept root disk and an edited \
+                 `write_once` file outlast changes, and its backups can be restored.",
+        group: "releases",
+        needs: &[Need::X86, Need::Images],
+        seconds: 180,
+        tier: Tier::Test,
+        run: |context| fleet::taken_over(context, &FIFTH),
     },
     Scenario {
         name: "a_device_of_the_third_release_is_taken_over_as_it_is",
@@ -91,13 +103,22 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "an_upgrade_from_the_last_release_restarts_no_workload",
         proves: "One apply replaces the agents of the last release without a lost connection. System and OCI containers \
-                 keep their processes and their settings, also when the last release applies again. A new setting is \
-                 refused while the old agents run.",
+                 keep their processes and their settings, also when the last release applies again.",
         group: "releases",
         needs: &[Need::History, Need::Registry],
         seconds: 120,
         tier: Tier::Scenarios,
-        run: agents::restarts_nothing,
+        run: agents::from_the_last_release,
+    },
+    Scenario {
+        name: "an_upgrade_from_the_fourth_release_restarts_no_workload",
+        proves: "One apply replaces the agents of the fourth release without a lost connection or a restart. A new setting \
+                 is refused while the old agents run.",
+        group: "releases",
+        needs: &[Need::History, Need::Registry],
+        seconds: 120,
+        tier: Tier::Scenarios,
+        run: agents::from_the_fourth_release,
     },
     Scenario {
         name: "one_apply_upgrades_the_agents_and_adds_a_new_setting",
@@ -119,6 +140,8 @@ enum Content {
     Backups,
     /// OCI images, and what [`features`] uses.
     Failover,
+    /// OCI images, and the project of `init` that [`project`] uses.
+    Project,
 }
 
 pub(super) struct Release {
@@ -180,7 +203,18 @@ const FOURTH: Release = Release {
     endpoints: &["10.99.0.220:80", "10.99.0.221:80", "10.99.0.11:443"],
 };
 
-const RELEASES: [Release; 4] = [FIRST, SECOND, THIRD, FOURTH];
+/// Commit ffdc8bc.
+const FIFTH: Release = Release {
+    folder: "fifth-release",
+    version: "0.4.0",
+    content: Content::Project,
+    image: "fifth:v1",
+    changes: &["homelab_app.agent"],
+    warnings: &[],
+    endpoints: &["10.99.0.220:80", "10.99.0.53:80"],
+};
+
+const RELEASES: [Release; 5] = [FIRST, SECOND, THIRD, FOURTH, FIFTH];
 
 fn fixtures() -> PathBuf {
     repository().join("acceptance/fixtures")

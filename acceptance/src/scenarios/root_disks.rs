@@ -73,7 +73,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "an_earlier_release_leaves_a_kept_machine_alone",
-        proves: "The provider and the agent of the last release neither change nor destroy an app that keeps its root disk.",
+        proves: "The provider and the agent of the fourth release neither change nor destroy an app that keeps its root disk.",
         group: "vms",
         needs: &[Need::History],
         seconds: 60,

@@ -10,7 +10,10 @@ use super::{AGENT, HOMELABCTL, PROVIDER, Programs, repository};
 use crate::process::{run, tool};
 
 /// The commit of the last release.
-pub const LAST: &str = "c1a2aaa5decf4c23a0d0668ce20e1539a3983fc7";
+pub const LAST: &str = "ffdc8bcf49ecf4b801701d71eeab72f6c0060835";
+
+/// The commit of the fourth release.
+pub const FOURTH: &str = "c1a2aaa5decf4c23a0d0668ce20e1539a3983fc7";
 
 /// The commit of the third release.
 pub const THIRD: &str = "052d7a3c004ebbb85e93c60ae2ea9df73870a171";

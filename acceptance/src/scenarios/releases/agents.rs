@@ -32,27 +32,45 @@ resource "homelab_app" "wiki" {
 }
 "#;
 
-pub(super) fn restarts_nothing(context: &Context) -> Result<()> {
-    let earlier = Context::new(earlier::programs(earlier::LAST, &context.programs)?);
-    let lab = Lab::up_with("upgrade-last", 3, Incus::V7)?.through_first();
+pub(super) fn from_the_last_release(context: &Context) -> Result<()> {
+    restarts_nothing(context, earlier::LAST, "0.4.0", |_, _| Ok(()))
+}
+
+pub(super) fn from_the_fourth_release(context: &Context) -> Result<()> {
+    restarts_nothing(context, earlier::FOURTH, "0.3.0", |site, fleet| {
+        site.declare(&fleet.replace(
+            "volumes  =",
+            "mounts = { nas = { path = \"/nas\", smb = { server = \"10.99.0.254\", share = \"nas\", server_inodes = false } } }\n  volumes =",
+        ))?
+        .run_targeted("apply", "homelab_app.wiki")?
+        .failed()?
+        .says("needs version 0.4.0 to read `mounts.*.smb.server_inodes`")
+        .map(drop)
+    })
+}
+
+/// `with_old_agents` gets today's provider and the fleet's HCL, before the upgrade.
+fn restarts_nothing(
+    context: &Context,
+    commit: &str,
+    version: &str,
+    with_old_agents: impl FnOnce(&Site, &str) -> Result<()>,
+) -> Result<()> {
+    let earlier = Context::new(earlier::programs(commit, &context.programs)?);
+    let slug = format!("upgrade-{}", &commit[..4]);
+    let lab = Lab::up_with(&slug, 3, Incus::V7)?.through_first();
     lab.connect_default_profile()?;
     let registry = lab.registry()?;
     registry.push("wiki", "v1", "v1", "started")?;
     let fleet = quick_agent() + &app("web", 2, VERSION_1, WEB) + STACK;
     let mut site = Site::new(&earlier, lab, &fleet)?;
     let web = client(&site, WEB)?;
-    expect_agents(&site, "0.3.0")?;
+    expect_agents(&site, version)?;
     let workloads = ["web-0-g0", "web-1-g0", "db-g0", "front-g0"];
     let before = InstanceSnapshot::of(&site.observer, &workloads)?;
 
     site.switch_to(context)?;
-    site.declare(&fleet.replace(
-        "volumes  =",
-        "mounts = { nas = { path = \"/nas\", smb = { server = \"10.99.0.254\", share = \"nas\", server_inodes = false } } }\n  volumes =",
-    ))?
-    .run_targeted("apply", "homelab_app.wiki")?
-    .failed()?
-    .says("needs version 0.4.0 to read `mounts.*.smb.server_inodes`")?;
+    with_old_agents(&site, &fleet)?;
     let attempts = web.load_during(|| {
         site.deploy(&fleet)?.says("0 added, 1 changed")?;
         site.wait_until_settled()
@@ -62,14 +80,14 @@ pub(super) fn restarts_nothing(context: &Context) -> Result<()> {
     site.workspace.expect_empty_plan()?;
     before.is_untouched(&site.observer)?;
 
-    // Imitate a colleague who still has the last release.
+    // Imitate a colleague who still has that release.
     let published = revisions(&site)?;
     site.switch_to(&earlier)?;
     site.deploy(&fleet)?
         .says("The agent is newer than the provider")?;
     ensure!(
         revisions(&site)? == published,
-        "the last release published a revision"
+        "the earlier release published a revision"
     );
     before.is_untouched(&site.observer)
 }

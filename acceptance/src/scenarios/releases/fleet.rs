@@ -13,7 +13,7 @@ use super::super::service::client::Client;
 use super::super::service::site::forwards;
 use super::restore::{restore, upload};
 use super::servers::Servers;
-use super::{Content, Release, features, points};
+use super::{Content, Release, features, points, project};
 use crate::lab::{Incus, Lab, POOL};
 use crate::observer::{Observer, Workload};
 use crate::process::wait_until;
@@ -50,6 +50,10 @@ pub(super) fn taken_over(context: &Context, release: &Release) -> Result<()> {
     workspace.set("HOMELAB_SERVER_FINGERPRINTS", &server);
     let text = release.fleet()?;
     workspace.write("main.tf", &text)?;
+    let is_project = release.content == Content::Project;
+    if is_project {
+        project::open(context, &mut workspace, &observer, release)?;
+    }
     workspace.run(&["get", "-no-color"])?.succeeded()?;
     fs::copy(
         release.path("state.json"),
@@ -65,6 +69,9 @@ pub(super) fn taken_over(context: &Context, release: &Release) -> Result<()> {
     }
     before.is_untouched(&observer)?;
     expect_at_rest(&lab, &workspace, release)?;
+    if is_project {
+        project::expect_recorded(&workspace, &observer)?;
+    }
 
     let successor = |one: &Workload| format!("web-{}-g{}", one.ordinal, one.generation + 1);
     let web: Vec<String> = observer.workloads("web")?.iter().map(successor).collect();
@@ -87,6 +94,10 @@ pub(super) fn taken_over(context: &Context, release: &Release) -> Result<()> {
     if release.content == Content::Backups {
         points::restore_each(context, &workspace, &observer, release)?;
         points::delete_rescue_volumes(&observer)?;
+    }
+    if is_project {
+        project::change_and_restore(&workspace, &observer, release)?;
+        fs::remove_file(workspace.folder().join("agent.tf"))?;
     }
 
     // Remove only the apps. The members and the network stay.

@@ -37,7 +37,7 @@ pub(super) fn restore(context: &Context, lab: &Lab, release: &Release) -> Result
             let path = format!("/1.0/networks?target={}", text(&member["server_name"]));
             observer.post(
                 &path,
-                &json!({ "name": network["name"], "type": network["type"] }),
+                &json!({ "name": network["name"], "type": network["type"], "config": network["member_config"] }),
             )?;
         }
         observer.post("/1.0/networks", &network)?;
@@ -84,6 +84,12 @@ pub(super) fn restore(context: &Context, lab: &Lab, release: &Release) -> Result
         }
         let path = format!("/1.0/instances?target={}", text(&instance["location"]));
         observer.post(&path, &new)?;
+        if let Some(keys) = instance.get("root_volume") {
+            let (name, member) = (text(&instance["name"]), text(&instance["location"]));
+            let path =
+                format!("/1.0/storage-pools/{POOL}/volumes/container/{name}?target={member}");
+            observer.request("PUT", &path, Some(&json!({ "config": keys })))?;
+        }
         for file in instance["files"].as_array().into_iter().flatten() {
             write_file(observer, &text(&instance["name"]), file)?;
         }

@@ -6,13 +6,14 @@ use anyhow::{Context as _, Result};
 use serde_json::json;
 
 use super::{Content, Release};
-use crate::lab::{Lab, Mirror, Registry, S3};
+use crate::lab::{self, Lab, Mirror, Registry, Repository, S3};
 use crate::process::{run, tool};
 
 /// Dropping this stops the servers.
 pub(super) struct Servers {
     _registry: Registry,
     _backups: Option<(S3, Mirror)>,
+    _project: Option<(Repository, Mirror)>,
 }
 
 impl Servers {
@@ -42,7 +43,23 @@ impl Servers {
             _backups: has_backups
                 .then(|| Self::for_backups(lab, release))
                 .transpose()?,
+            _project: (release.content == Content::Project)
+                .then(|| Self::for_project(lab, release))
+                .transpose()?,
         })
+    }
+
+    /// Imports the image of the kept machine. Serves the repository, and the image of restic.
+    fn for_project(lab: &Lab, release: &Release) -> Result<(Repository, Mirror)> {
+        lab.enable_nat()?;
+        lab::give_image(&lab.observer(), "fifth/box", &release.path("box.tar.xz"))?;
+        let folder = lab.directory().join("rest");
+        fs::create_dir(&folder)?;
+        let mut unpack = tool("tar", &["-xf"]);
+        run(unpack
+            .arg(release.path("backups.tar.xz"))
+            .current_dir(&folder))?;
+        Ok((lab.rest_server_in(&folder)?, lab.mirror()?))
     }
 
     /// Serves the repository, and the image of restic.

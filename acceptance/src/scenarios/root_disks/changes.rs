@@ -178,7 +178,7 @@ pub(super) fn kills(context: &Context, guest: Guest) -> Result<()> {
 }
 
 pub(super) fn earlier_release(context: &Context) -> Result<()> {
-    let earlier = Context::new(earlier::programs(earlier::LAST, &context.programs)?);
+    let earlier = Context::new(earlier::programs(earlier::FOURTH, &context.programs)?);
     let mut machine = Machine::new(Guest::Container);
     let mut site = with_note(context, Lab::up("kept-earlier", 1)?, &machine)?;
     let pid = site.observer.pid("box-g0")?;

@@ -5,11 +5,12 @@ use serde_json::Value;
 use super::AppSpec;
 
 /// The app specs of each earlier release, with their hashes. Together they use every field of a spec.
-const DECLARATIONS: [&str; 4] = [
+const DECLARATIONS: [&str; 5] = [
     include_str!("../../../../../acceptance/fixtures/first-release/declarations.json"),
     include_str!("../../../../../acceptance/fixtures/second-release/declarations.json"),
     include_str!("../../../../../acceptance/fixtures/third-release/declarations.json"),
     include_str!("../../../../../acceptance/fixtures/fourth-release/declarations.json"),
+    include_str!("../../../../../acceptance/fixtures/fifth-release/declarations.json"),
 ];
 
 /// A changed hash would replace all workloads of every user who upgrades the provider.

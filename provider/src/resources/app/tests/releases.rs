@@ -6,11 +6,12 @@ use serde_json::Value as Json;
 use super::*;
 
 /// Sample configurations that cover each `homelab_app` attribute, with the spec that a release published for each.
-const DECLARATIONS: [&str; 4] = [
+const DECLARATIONS: [&str; 5] = [
     include_str!("../../../../../acceptance/fixtures/first-release/declarations.json"),
     include_str!("../../../../../acceptance/fixtures/second-release/declarations.json"),
     include_str!("../../../../../acceptance/fixtures/third-release/declarations.json"),
     include_str!("../../../../../acceptance/fixtures/fourth-release/declarations.json"),
+    include_str!("../../../../../acceptance/fixtures/fifth-release/declarations.json"),
 ];
 
 #[test]
@@ -31,7 +32,7 @@ fn a_declaration_is_published_as_earlier_releases_did() {
         // Ignore the fields that only an apply sets. Also ignore the agent's image, which differs by release.
         (published.image.digest, published.secrets_revision) = (None, None);
         (published.image.config, published.image.process_model) = Default::default();
-        published.is_isolated = false;
+        (published.image.passes_home, published.is_isolated) = (false, false);
         spec.protection = spec.protection.with_resolved_of(&published.protection);
         assert_eq!(
             spec.with_agent_of(&published),

@@ -169,15 +169,21 @@ pub(super) fn sample(stem: &str) -> (String, Keys, String) {
 
 #[test]
 fn each_sample_is_written_as_it_was_read() {
-    for (name, keys) in samples() {
+    for (name, keys) in [samples(), profiles(fixture!("fifth"))].concat() {
         assert_eq!(as_json(&rewrite(&name, &keys)), as_json(&keys), "{name}");
     }
 }
 
 #[test]
 fn no_record_of_a_release_is_unreadable() {
-    let earlier = [fixture!("first"), fixture!("second"), fixture!("third")].map(profiles);
-    for all in earlier.into_iter().chain([samples()]) {
+    let others = [
+        fixture!("first"),
+        fixture!("second"),
+        fixture!("third"),
+        fixture!("fifth"),
+    ]
+    .map(profiles);
+    for all in others.into_iter().chain([samples()]) {
         let fleet = fleet("homelab", &all);
         assert_eq!(fleet.unreadable, []);
         for entry in fleet.apps.values().flat_map(|app| &app.entry) {

@@ -12,6 +12,7 @@ mod disk_image;
 mod domain;
 mod failover;
 mod health;
+mod household;
 mod join;
 mod many;
 mod media;
@@ -86,6 +87,7 @@ const BENCHMARKS: &[(&str, Benchmark)] = &[
     ("moves", moves::run),
     ("migration", migration::run),
     ("failover", failover::run),
+    ("household", household::run),
     ("copies", copies::run),
     ("backups", backups::run),
     ("root-disk", root_disk::run),

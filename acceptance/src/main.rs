@@ -32,7 +32,9 @@ const USAGE: &str = "usage:
                                                   reads CHAOS_SEED, CHAOS_MINUTES and CHAOS_EVENTS
   acceptance bench [NAME]...                      measure the product against baselines from the same run;
                                                   names: start size seeds decide media join service rollout upgrade
-                                                  failover copies plan scale create agent status-page tunnel agent-scale
+                                                  failover household copies plan scale create agent status-page tunnel
+                                                  agent-scale; household reads HOUSEHOLD_UNITS, HOUSEHOLD_PARTS and
+                                                  HOUSEHOLD_REST_MINUTES
 ";
 
 fn main() -> ExitCode {

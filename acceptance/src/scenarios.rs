@@ -30,6 +30,7 @@ mod jobs;
 pub(crate) mod joins;
 mod kills;
 mod lab;
+pub(crate) mod large_household;
 pub(crate) mod later;
 mod machines;
 pub(crate) mod media;
@@ -137,6 +138,7 @@ pub fn all() -> Vec<Scenario> {
         privacy::SCENARIOS,
         networks::SCENARIOS,
         household::SCENARIOS,
+        large_household::SCENARIOS,
         newcomer::SCENARIOS,
         chores::SCENARIOS,
         jobs::SCENARIOS,

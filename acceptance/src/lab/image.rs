@@ -51,6 +51,22 @@ ls -ln /etc/alloy >/www/files
 exec /sbin/serve
 ";
 
+/// The init of [`super::Kind::Logbook`].
+pub(super) const LOGBOOK_INIT: &str = r#"#!/bin/sh
+trap 'exit 0' TERM
+: >>/data/log
+cat >/www/cgi-bin/write <<'END'
+#!/bin/sh
+fail() { printf 'Status: 502\r\n\r\n'; exit; }
+for app in $BEHIND; do wget -qO /dev/null "http://$app/cgi-bin/write?$QUERY_STRING" || fail; done
+echo "$QUERY_STRING" >>/data/log || fail
+printf 'Content-Type: text/plain\r\n\r\nwritten'
+END
+busybox chmod +x /www/cgi-bin/write
+httpd -f -p 80 -h /www &
+wait $!
+"#;
+
 const UDHCPC: &str = "#!/bin/sh
 [ \"$1\" = bound ] || [ \"$1\" = renew ] || exit 0
 ip address replace \"$ip/${mask:-24}\" dev \"$interface\"

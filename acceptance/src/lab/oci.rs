@@ -54,6 +54,8 @@ pub enum Kind {
     WithHome(&'static str),
     /// Records the Alloy files that exist at its start, then serves like [`Kind::App`].
     Collector,
+    /// Appends the query of `/cgi-bin/write` to `/data/log`, after each app in the variable `BEHIND` has done so.
+    Logbook,
     /// Prints a line and exits.
     Broken,
 }
@@ -76,6 +78,7 @@ impl Image {
         let init = match kind {
             Kind::App | Kind::On(_) | Kind::WithVolume(_) | Kind::WithHome(_) => image::INIT,
             Kind::Collector => image::COLLECTOR_INIT,
+            Kind::Logbook => image::LOGBOOK_INIT,
             Kind::Broken => "#!/bin/sh\necho broken on purpose\nsleep 1\nexit 1\n",
         };
         image::lay_out(&root, version, init)?;

@@ -1,6 +1,6 @@
 //! Tests daily operation: notifications and automatic updates.
 
-pub(super) mod notifications;
+pub(crate) mod notifications;
 mod updates;
 mod volumes;
 

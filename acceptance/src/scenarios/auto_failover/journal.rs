@@ -14,16 +14,16 @@ use crate::tofu::target;
 /// The number of lines that a failure shows.
 const SHOWN_LINES: usize = 400;
 
-pub(super) struct Journal {
+pub(crate) struct Journal {
     path: PathBuf,
     file: File,
 }
 
 /// How far each log has been read, by its inode. The generations of an agent share files.
-pub(super) type Offsets = BTreeMap<u64, u64>;
+pub(crate) type Offsets = BTreeMap<u64, u64>;
 
 impl Journal {
-    pub(super) fn create(name: &str) -> Result<Journal> {
+    pub(crate) fn create(name: &str) -> Result<Journal> {
         let folder = target().join("auto-failover");
         fs::create_dir_all(&folder)?;
         let path = folder.join(format!("{name}-{}.log", std::process::id()));
@@ -33,12 +33,12 @@ impl Journal {
     }
 
     /// Saves and prints a step.
-    pub(super) fn note(&self, text: &str) {
+    pub(crate) fn note(&self, text: &str) {
         eprint!("{}", self.save("==", text));
     }
 
     /// Saves lines with the time and their source, and returns them.
-    pub(super) fn save(&self, source: &str, text: &str) -> String {
+    pub(crate) fn save(&self, source: &str, text: &str) -> String {
         let time = jiff::Timestamp::now().strftime("%T%.3f");
         let lines = String::from_iter(text.lines().map(|line| format!("{time} {source} {line}\n")));
         if let Err(error) = (&self.file).write_all(lines.as_bytes()) {
@@ -48,7 +48,7 @@ impl Journal {
     }
 
     /// Saves the agents' new lines. It reads the members' disks, because Incus answers nothing without its quorum.
-    pub(super) fn follow_agents(&self, lab: &Lab, offsets: &mut Offsets) {
+    pub(crate) fn follow_agents(&self, lab: &Lab, offsets: &mut Offsets) {
         let mut present = Offsets::new();
         for member in lab.members() {
             let folders = entries(&member.directory().join("logs"));
@@ -66,7 +66,7 @@ impl Journal {
         *offsets = present;
     }
 
-    pub(super) fn tail(&self) -> String {
+    pub(crate) fn tail(&self) -> String {
         let text = fs::read_to_string(&self.path).unwrap_or_default();
         let lines = Vec::from_iter(text.lines());
         let shown = lines[lines.len().saturating_sub(SHOWN_LINES)..].join("\n");

@@ -23,7 +23,7 @@ use crate::scenarios::moves::database::now;
 use crate::workspace::{Run, Workspace};
 
 /// The default of Incus, which other labs lower.
-const OFFLINE_THRESHOLD: u32 = 20;
+pub(crate) const OFFLINE_THRESHOLD: u32 = 20;
 
 /// The timeout for anything that the agents do. It covers the proxy's interval between two copies.
 const TIMEOUT: Duration = Duration::from_secs(400);
@@ -230,7 +230,7 @@ impl Site {
 }
 
 /// Ends the threads that watch a flag, also after an early return or a panic.
-pub(super) struct SetOnDrop<'a>(pub(super) &'a AtomicBool);
+pub(crate) struct SetOnDrop<'a>(pub(crate) &'a AtomicBool);
 
 impl Drop for SetOnDrop<'_> {
     fn drop(&mut self) {
@@ -238,6 +238,6 @@ impl Drop for SetOnDrop<'_> {
     }
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,0 +1,85 @@
+//! Reads the size and the parts of the benchmark from variables.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, bail};
+
+use crate::scenarios::large_household::fleet::MOST_UNITS;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Part {
+    Rest,
+    Boot,
+    /// The power cut of the fullest member, and its return.
+    Failover,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Settings {
+    pub(super) units: usize,
+    pub(super) rest: Duration,
+    parts: Vec<Part>,
+}
+
+impl Settings {
+    pub(super) fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Settings> {
+        let text = |name: &str, default: &str| {
+            let given = variable(name).filter(|text| !text.trim().is_empty());
+            given.unwrap_or_else(|| default.to_owned())
+        };
+        let number = |name: &str, default: &str, most: usize| {
+            let text = text(name, default);
+            let number = text.parse().ok().filter(|one| (1..=most).contains(one));
+            number.with_context(|| format!("{name} is {text}; set it to a number from 1 to {most}"))
+        };
+        let part = |name: &str| match name {
+            "rest" => Ok(Part::Rest),
+            "boot" => Ok(Part::Boot),
+            "failover" => Ok(Part::Failover),
+            _ => bail!("HOUSEHOLD_PARTS has {name}; choose from: rest boot failover"),
+        };
+        let minutes = number("HOUSEHOLD_REST_MINUTES", "15", 24 * 60)?;
+        let parts = text("HOUSEHOLD_PARTS", "rest boot failover");
+        Ok(Settings {
+            units: number("HOUSEHOLD_UNITS", "18", MOST_UNITS)?,
+            rest: Duration::from_secs(60 * minutes as u64),
+            parts: parts.split_whitespace().map(part).collect::<Result<_>>()?,
+        })
+    }
+
+    pub(super) fn has(&self, part: Part) -> bool {
+        self.parts.contains(&part)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn with(name: &str, value: &str) -> Result<Settings> {
+        Settings::read(|asked| (asked == name).then(|| value.to_owned()))
+    }
+
+    #[test]
+    fn a_variable_replaces_only_its_own_default() {
+        let expected = Settings {
+            units: 18,
+            rest: Duration::from_secs(900),
+            parts: vec![Part::Boot],
+        };
+        assert_eq!(with("HOUSEHOLD_PARTS", "boot").ok(), Some(expected));
+    }
+
+    #[test]
+    fn a_wrong_value_is_refused_with_the_name_of_its_variable() {
+        for (name, value) in [
+            ("HOUSEHOLD_UNITS", "0"),
+            ("HOUSEHOLD_UNITS", "100"),
+            ("HOUSEHOLD_REST_MINUTES", "1m"),
+            ("HOUSEHOLD_PARTS", "rest bot"),
+        ] {
+            let error = with(name, value).expect_err(value).to_string();
+            assert!(error.starts_with(name), "{error}");
+        }
+    }
+}

@@ -33,7 +33,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "containers",
         needs: &[Need::Registry],
         seconds: 150,
-        tier: Tier::Test,
+        tier: Tier::Scenarios,
         run: shutdown::run,
     },
     Scenario {

@@ -20,7 +20,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: GROUP,
         needs: &[Need::Images],
         seconds: 45,
-        tier: Tier::Test,
+        tier: Tier::Scenarios,
         run: one_server::run,
     },
     Scenario {

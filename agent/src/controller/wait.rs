@@ -35,8 +35,10 @@ impl Controller<'_> {
                     self.handle(event).then_some(DEBOUNCE).or(later)
                 }
                 Some((key, version, action)) = self.tasks.next() => {
+                    // The pass that begins the next copy also sees the result of this one.
+                    let is_routine = matches!(key, TaskKey::Copy(_)) && !self.agent.has_waiting_tasks();
                     self.agent.finish(key, version, action, self.started_at.elapsed());
-                    Some(DEBOUNCE)
+                    Some(if is_routine { CHECK_DELAY } else { DEBOUNCE })
                 }
                 () = self.addresses.lan.silence.notified() => Some(DEBOUNCE),
                 () = self.network_leases.changed.notified() => Some(DEBOUNCE),

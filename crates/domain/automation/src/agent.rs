@@ -78,6 +78,8 @@ pub struct Agent {
     /// Whether the read of this pass was slow.
     is_slow: bool,
     running: Running,
+    /// Whether the last pass has held a due task back.
+    has_waiting_tasks: bool,
     /// The members that were not Online in the last complete read.
     away: BTreeSet<String>,
     /// The members that were Online in any complete read.
@@ -180,6 +182,11 @@ impl Agent {
     pub fn finish(&mut self, key: TaskKey, version: Version, action: Action, uptime: Duration) {
         self.running.end(&key);
         self.schedule.finish(key, version, action, uptime);
+    }
+
+    /// Whether a task is due, and waits for others to end.
+    pub fn has_waiting_tasks(&self) -> bool {
+        self.has_waiting_tasks
     }
 
     /// Returns the tasks that have begun, and not ended.

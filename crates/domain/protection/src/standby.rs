@@ -183,7 +183,12 @@ impl Choice<'_> {
             let states = records.filter_map(|(_, record)| record.standby.as_ref());
             states.filter(|state| state.copy.to == *name).count()
         };
-        let mut all = Vec::from_iter(self.others(MemberStatus::Online));
+        let is_leaving = |one: &&Member| {
+            let entry = self.fleet.members.get(&one.name);
+            entry.is_some_and(|entry| entry.deleted.is_some())
+        };
+        let online = self.others(MemberStatus::Online);
+        let mut all = Vec::from_iter(online.filter(|one| !is_leaving(one)));
         all.sort_by_cached_key(|one| (!one.schedulable, copies(&one.name), one.name.clone()));
         all
     }

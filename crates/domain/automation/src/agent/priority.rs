@@ -112,6 +112,7 @@ impl Agent {
             ))
         }));
         new.sort_by(|one, other| (&one.0, one.1).cmp(&(&other.0, other.1)));
+        self.has_waiting_tasks = false;
         for (class, _, key, order) in new {
             let running = self.running.begins_of(&class).count();
             let may_begin = match class {
@@ -132,6 +133,7 @@ impl Agent {
                 self.running.0.insert(key.clone(), (class, uptime));
             } else {
                 order.task = None;
+                self.has_waiting_tasks = true;
             }
         }
     }

@@ -31,16 +31,16 @@ impl Agent {
         let mut units = view.fleet.protected_units();
         units.retain(|unit| duty::is_own(view, unit));
         let copy_begins = copy_begins(view, &units);
-        for unit in units.iter().cloned() {
+        for unit in &units {
             let task = |duty| Task::Protect {
                 unit: unit.clone(),
                 duty,
             };
-            let record = view.fleet.data_of(&unit);
+            let record = view.fleet.data_of(unit);
             let has_returned =
                 record.is_some_and(|record| record.returned(view.members).next().is_some());
             let may_retire = || {
-                operation::blocker(view.fleet, Kind::Retire, &[Target::Unit(&unit)], view.now)
+                operation::blocker(view.fleet, Kind::Retire, &[Target::Unit(unit)], view.now)
                     .is_none()
             };
             tasks.push((
@@ -63,13 +63,13 @@ impl Agent {
                 expired.map(|freeze| task(Duty::Thaw(freeze))),
             ));
             // Without its order, a running round ends at once.
-            let moving = view.fleet.moves.get(&unit);
-            let may_run = duty::check_in_place(view, &unit).is_ok()
+            let moving = view.fleet.moves.get(unit);
+            let may_run = duty::check_in_place(view, unit).is_ok()
                 || moving.is_some_and(|(_, moving)| moving.lets_round_finish(view.now));
-            if view.fleet.standby(&unit).is_some() && may_run {
+            if view.fleet.standby(unit).is_some() && may_run {
                 let is_due = copy_begins
-                    .get(&unit)
-                    .filter(|_| !self.awaits_standby(view, &unit))
+                    .get(unit)
+                    .filter(|_| !self.awaits_standby(view, unit))
                     .is_some_and(|at| self.timers.has_elapsed(at.since(view.now)));
                 // End a round whose target has failed. Incus would let it hang for minutes.
                 let state = record
@@ -87,14 +87,14 @@ impl Agent {
             // The end of an apply sends no event, and the first copy should not wait for the next resync.
             if view
                 .fleet
-                .protection(&unit)
+                .protection(unit)
                 .is_some_and(|one| one.standby.is_some() || one.backup.is_some())
-                && duty::is_being_applied(view, &unit)
+                && duty::is_being_applied(view, unit)
             {
                 self.timers.wake_in(super::RETRY_INTERVAL);
             }
-            if let Some(backup) = view.fleet.backup(&unit) {
-                let due = duty::next_backup(view, &unit)
+            if let Some(backup) = view.fleet.backup(unit) {
+                let due = duty::next_backup(view, unit)
                     .filter(|at| self.timers.has_elapsed(at.since(view.now)));
                 backups
                     .entry(&backup.repository)

@@ -26,6 +26,7 @@ fn decide(state: &str) -> (Result<Target, String>, Option<Remedy>) {
         };
         let record = DataRecord {
             standby: Some(StandbyState {
+                unpacked: Default::default(),
                 copy,
                 is_refreshing: false,
             }),

@@ -117,3 +117,29 @@ fn the_work_for_one_unit_is_the_same_beside_2_others_and_beside_59() {
         );
     }
 }
+
+#[test]
+fn a_frozen_stack_waits_for_no_list_of_all_instances() {
+    play(async {
+        let Household { site, units, .. } = &Household::of(2).await;
+        for agent in site.instances_of("agent") {
+            site.power(&agent.name, "freeze").await;
+        }
+        sleep(seconds(5)).await;
+        site.requests();
+        let person = site.person();
+        protection::run(&person, &units[1], &Duty::Copy)
+            .await
+            .expect("a copy");
+        let lines = Vec::from_iter(site.requests().into_iter().map(|(_, line)| line));
+        let is_freeze = |line: &String| line.starts_with("PUT /1.0/instances/u01");
+        let first = lines.iter().position(is_freeze).expect("a freeze");
+        let last = lines.iter().rposition(is_freeze).expect("a thaw");
+        let frozen = &lines[first..last];
+        assert!(frozen.iter().any(|line| line.contains("/snapshots")));
+        assert!(
+            frozen.iter().all(|line| !line.contains("recursion=1")),
+            "{frozen:#?}"
+        );
+    });
+}

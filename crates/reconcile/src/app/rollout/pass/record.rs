@@ -46,9 +46,12 @@ impl Passes<'_, '_> {
         decision
     }
 
-    /// Takes a concurrency permit if `decision` has steps. Returns false after a wait, which makes `decision` stale.
+    /// Takes a concurrency permit if `decision` gives Incus work. A change of forwards mostly waits.
+    /// Returns false after a wait, which makes `decision` stale.
     pub(super) async fn acquire_permit(&mut self, decision: &Decision) -> bool {
-        if decision.steps.is_empty() {
+        let is_light =
+            |step: &Step| matches!(step, Step::Forward { .. } | Step::StampHealthy { .. });
+        if decision.steps.iter().all(is_light) {
             self.permit.release();
             return true;
         }

@@ -281,3 +281,26 @@ fn an_app_that_can_never_start_does_not_end_the_copies_of_the_others() {
         household.site.expect_reported("a device is missing").await;
     });
 }
+
+#[test]
+fn copies_go_on_while_a_unit_that_has_failed_over_is_on_trial() {
+    play(async {
+        let household = Household::of(0).await;
+        let site = &household.site;
+        for (name, member, standby, trial) in [("slow", "m1", "m2", 150), ("other", "m2", "m3", 2)]
+        {
+            let mut spec = single(name, member, "v1");
+            spec.protection = protection(Some(standby));
+            spec.health.min_healthy_time = seconds(trial);
+            site.apply(&spec).await.expect("an app");
+        }
+        sleep(seconds(70)).await;
+        site.control.power_off("m1");
+        sleep(seconds(170)).await;
+        let (fleet, other) = (site.fleet().await, Unit::App("other".to_owned()));
+        assert!(fleet.switching_move("slow").is_some() && household.serving().contains_key("slow"));
+        let record = fleet.data_of(&other).expect("a record");
+        let newest = record.newest(PointKind::Copy).next().expect("a copy");
+        assert!(clock::now().since(newest.at) < seconds(70));
+    });
+}

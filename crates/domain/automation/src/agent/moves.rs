@@ -1,6 +1,6 @@
 //! Chooses the acting agent's tasks that fail a unit over, or continue its move. A unit has one such task at a time.
 
-use domain_fleet::moves::Phase;
+use domain_fleet::observation::Status;
 use domain_fleet::operation::{self, Admission, Kind, Target};
 use domain_fleet::unit::Unit;
 use domain_fleet::view::FleetView;
@@ -35,9 +35,10 @@ impl Agent {
                 }
             }
             let moving = view.fleet.moves.get(&unit).map(|(_, record)| record);
-            let is_down = moving.map_or(task.is_some(), |record| {
-                record.owns_apps() || record.abandons() && record.phase == Phase::Copying
+            let is_switching = moving.map_or(task.is_some(), |record| {
+                record.owns_apps() || record.abandons()
             });
+            let is_down = is_switching && !runs(view, &unit);
             let downtime = if is_down {
                 Downtime::Start
             } else {
@@ -95,4 +96,20 @@ impl Agent {
             duty: Duty::FailOver,
         })
     }
+}
+
+/// Whether each app of the unit runs, unless a person has stopped it. Its trial may last much longer.
+fn runs(view: &FleetView<'_>, unit: &Unit) -> bool {
+    unit.apps(view.fleet).iter().all(|app| {
+        let mut workloads = view
+            .apps
+            .get(app.as_str())
+            .into_iter()
+            .flat_map(|seen| &seen.workloads);
+        view.fleet
+            .apps
+            .get(app)
+            .is_some_and(|record| record.stopped().is_some())
+            || workloads.any(|one| one.status == Status::Running)
+    })
 }

@@ -28,8 +28,11 @@ const BACKGROUND_TASKS: usize = 2;
 /// Otherwise two first copies of large volumes would hold up all others for hours.
 const SHORT_TASK: Duration = Duration::from_secs(30);
 
-/// The limit for the background tasks, the runs of jobs and the other tasks, each. Urgent tasks have none.
+/// The limit for the background tasks, for the runs of jobs, and for the hosts files. Urgent tasks have none.
 const MAX_TASKS: usize = 16;
+
+/// Most of these only wait for a health check.
+const MAX_REPAIRS: usize = 64;
 
 /// How an app that is down affects other work. It does so only in its first attempts, and only for a limited time, so
 /// that an app which can never start doesn't end the copies of the others.
@@ -119,7 +122,7 @@ impl Agent {
                 Class::Urgent => true,
                 Class::Start(_) => running < STARTS_PER_MEMBER,
                 Class::Run | Class::Upkeep => running < MAX_TASKS,
-                Class::Repair => downtime < Downtime::Start && running < MAX_TASKS,
+                Class::Repair => downtime < Downtime::Start && running < MAX_REPAIRS,
                 Class::Background => {
                     let begins = self.running.begins_of(&class);
                     let short =

@@ -94,14 +94,21 @@ pub fn writers(site: &Site) -> Workloads {
 }
 
 /// Whether the instance with this name may mount a volume of the unit. It may be younger than `site`.
-pub fn may_write(site: &Site, instance: &str) -> bool {
+///
+/// What a failover has left on a silent member doesn't count. `listed` shows such an instance without its config.
+pub fn may_write(site: &Site, unit: &Unit, listed: &[ListedInstance], instance: &str) -> bool {
+    let is_left_behind = |one: &ListedInstance| {
+        one.name == instance && one.config.is_none() && one.member != Some(site.home(unit))
+    };
     let is_of = |(app, seen): &(String, Observation)| {
         seen.workload(instance).is_some() || may_be_workload(app, instance)
     };
     let is_of_other = |(app, record): (&String, &AppRecord)| {
         record.work.by_name(instance).is_some() && site.apps.iter().all(|(own, _)| own != app)
     };
-    with_volumes(site).chain(&site.jobs).any(is_of) && !site.fleet.apps.iter().any(is_of_other)
+    with_volumes(site).chain(&site.jobs).any(is_of)
+        && !site.fleet.apps.iter().any(is_of_other)
+        && !listed.iter().any(is_left_behind)
 }
 
 /// Returns why the snapshots may be torn: a workload has started or was thawed while they were taken.

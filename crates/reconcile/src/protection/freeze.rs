@@ -30,14 +30,17 @@ pub(super) async fn around(
     work: BoxFuture<'_, Result<(), Error>>,
 ) -> Result<(), Error> {
     let writers = &writers(site);
+    let before = observe::known_list(&context.cluster).await?;
     let frozen = lock(context, unit, holder, writers).await?;
     let began = Instant::now();
     let paused = async {
         let held = set_all(context, writers, Action::Freeze).await?;
         work.await?;
         // The list of all instances would keep the app frozen for longer in a large fleet.
-        let instances =
-            observe::instances_named(&context.cluster, |name| may_write(site, name)).await?;
+        let instances = observe::instances_named(&context.cluster, |name| {
+            may_write(site, unit, &before.instances, name)
+        })
+        .await?;
         check_frozen(site, &held, &instances).map_err(Error::refused)
     };
     let result = tokio::select! {

@@ -199,7 +199,13 @@ fn the_units_of_a_dead_member_are_back_within_a_minute_and_armed_after_its_retur
             "apps on other members were replaced"
         );
 
-        sleep(seconds(30)).await;
+        // The units that have failed over, and those whose standby is dead, get copies on the third member.
+        sleep(seconds(200)).await;
+        let ages = household.ages_of_copies().await;
+        assert!(
+            ages.values().all(|age| *age < seconds(90) * scale()),
+            "{ages:#?}"
+        );
         site.control.bring_back(&dead);
         household.until_armed(180 * u64::from(scale())).await;
         household.until_back(Duration::ZERO).await;

@@ -221,7 +221,7 @@ fn class(view: &FleetView<'_>, task: &Task, downtime: Downtime) -> Class {
 }
 
 /// Orders the tasks of one class. The first app of each stack starts first, because later ones may need it.
-/// The copy that has been due for the longest time goes first.
+/// A unit without a usable copy goes first, and then the one whose copy has been due for the longest time.
 fn turn(view: &FleetView<'_>, task: &Task) -> i64 {
     match task {
         Task::Start { record, .. } => {
@@ -232,7 +232,11 @@ fn turn(view: &FleetView<'_>, task: &Task) -> i64 {
         Task::Protect {
             unit,
             duty: Duty::Copy,
-        } => duty::next_copy(view, unit).unwrap_or(view.now).0,
+        } => {
+            // Such a unit is due now in each pass, so it would never be the one that has waited longest.
+            let due = duty::next_copy(view, unit).filter(|at| *at != view.now);
+            due.map_or(i64::MIN + 1, |at| at.0)
+        }
         // These share few keys, so they delay no copy for long. Behind the copies of a slow cluster, they would never run.
         _ => i64::MIN,
     }

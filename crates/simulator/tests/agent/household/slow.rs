@@ -1,9 +1,11 @@
 //! Tests that slow reads make the agent slower, and neither stop it nor make it give a member or a process up.
 
+use domain_fleet::data::point::PointKind;
+use domain_fleet::unit::Unit;
 use simulator::server::Fate;
 use tokio::time::sleep;
 
-use super::Household;
+use super::{Household, single};
 use crate::site::{Site, play, seconds};
 
 const LISTS: &str = "GET /1.0/instances?";
@@ -79,4 +81,23 @@ async fn an_agent_that_cannot_read_loses_its_role_and_the_next_one_unpacks_no_im
             .iter()
             .all(|(_, line)| !line.contains("homelab-preload-"))
     );
+}
+
+#[test]
+fn a_new_unit_gets_its_first_copy_although_the_others_are_always_late() {
+    play(async {
+        let Household { site, .. } = &Household::of(8).await;
+        site.disturb_all(
+            "GET /1.0/storage-pools/local/resources",
+            Fate::Late(seconds(12)),
+        );
+        sleep(seconds(200)).await;
+        site.apply(&single("new", "m1", "v1"))
+            .await
+            .expect("an app");
+        sleep(seconds(90)).await;
+        let fleet = site.fleet().await;
+        let record = fleet.data_of(&Unit::App("new".to_owned()));
+        assert!(record.is_some_and(|record| record.newest(PointKind::Copy).next().is_some()));
+    });
 }

@@ -230,6 +230,28 @@ impl Observer {
     }
 
     /// Lists the instances of a project with their config.
+    /// Returns the member that leads the cluster's database.
+    pub fn database_leader(&self) -> Result<String> {
+        let members = self.list("/1.0/cluster/members?recursion=1")?;
+        let leader = members
+            .iter()
+            .find(|member| member["roles"].to_string().contains("database-leader"));
+        let name = leader.and_then(|member| member["server_name"].as_str());
+        Ok(name.context("Incus lists no database leader")?.to_owned())
+    }
+
+    /// Returns the member of the acting agent.
+    pub fn acting_member(&self) -> Result<String> {
+        let (_, config) = self.latest_entry("homelab", "lead")?;
+        let lead: Value =
+            serde_json::from_str(config["user.homelab-ops.lead"].as_str().unwrap_or_default())?;
+        let agents = self.workloads("agent")?;
+        let acting = agents
+            .into_iter()
+            .find(|agent| lead["instance"] == agent.name);
+        Ok(acting.context("no agent acts")?.location)
+    }
+
     pub fn instances(&self, project: &str) -> Result<Vec<Value>> {
         self.list(&format!("/1.0/instances?recursion=1&project={project}"))
     }

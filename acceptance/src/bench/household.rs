@@ -1,4 +1,5 @@
-//! Measures a whole household: at rest, in a boot of the site, and when its fullest member dies and returns.
+//! Measures a whole household: at rest, in a boot of the site, when its fullest member dies and returns, and in a
+//! rolling reboot.
 
 mod plain;
 mod settings;
@@ -28,69 +29,53 @@ const BOOT_ALLOWANCE: Duration = Duration::from_secs(30);
 
 pub(super) fn run(context: &Context) -> Result<()> {
     let settings = Settings::read(|name| std::env::var(name).ok())?;
-    let containers = fleet::mixed(settings.units)
-        .iter()
-        .flat_map(Unit::apps)
-        .count();
+    let units = fleet::mixed(settings.units);
+    let containers = units.iter().flat_map(Unit::apps).count();
     println!(
         "household      {} units in {containers} containers",
         settings.units
     );
-    // The baselines end the agents' work, and a failover changes the members. So each half has a new household.
-    if settings.has(Part::Rest) || settings.has(Part::Boot) {
-        rest_and_boot(context, &settings)?;
-    }
-    if settings.has(Part::Failover) {
-        with_site(context, "bench-dead", &settings, |site, _| fail_over(site))?;
-    }
-    Ok(())
-}
-
-/// Plays `story` in a new household. Returns the site when its clients have stopped.
-fn with_site<T>(
-    context: &Context,
-    name: &str,
-    settings: &Settings,
-    story: impl FnOnce(&Site, &Ntfy) -> Result<T>,
-) -> Result<(Site, T)> {
-    let site = Site::up(context, name, fleet::mixed(settings.units), TIMEOUT)?;
+    let site = Site::up(context, "bench-household", units, TIMEOUT)?;
     let ntfy = site.lab.ntfy()?;
     let agent = notifying_agent(&site.lab, "  status_page = {}\n")?;
-    let result = site.run(&agent, || story(&site, &ntfy))?;
+    let (mut rests, mut boots) = (Vec::new(), Vec::new());
+    site.run(&agent, || {
+        for part in &settings.parts {
+            match part {
+                Part::Rest => rests.push(rest(&site, &ntfy, settings.rest)?),
+                Part::Boot => boots.push(boot(&site)?),
+                Part::Failover => fail_over(&site)?,
+                Part::Reboot => reboot(&site)?,
+            }
+            site.wait_until_armed(&site.lab.observer())?;
+        }
+        Ok(())
+    })?;
     println!(
         "memory         the agents' highest peak is {} MiB (aim: 96)",
         site.agent_peak()
     );
-    Ok((site, result))
-}
 
-fn rest_and_boot(context: &Context, settings: &Settings) -> Result<()> {
-    let (site, (at_rest, last_answer)) =
-        with_site(context, "bench-boot", settings, |site, ntfy| {
-            let at_rest = settings
-                .has(Part::Rest)
-                .then(|| rest(site, ntfy, settings.rest));
-            let at_rest = at_rest.transpose()?;
-            Ok((
-                at_rest,
-                settings.has(Part::Boot).then(|| boot(site)).transpose()?,
-            ))
-        })?;
+    // The baselines end the agents' work, so they come last.
     let workloads = plain::take_over(&site)?;
-    if let Some(ours) = at_rest {
+    if !rests.is_empty() {
         let peer = plain::copy(&site, &workloads)?;
-        println!(
-            "rest           Incus uses {:.2} times the {peer:.1?} of a plain snapshot and refresh of each volume (aim: 2)",
-            ratio(ours, peer)
-        );
+        for ours in rests {
+            println!(
+                "rest           Incus uses {:.2} times the {peer:.1?} of a plain snapshot and refresh of each volume (aim: 2)",
+                ratio(ours, peer)
+            );
+        }
     }
-    if let Some(ours) = last_answer {
+    if !boots.is_empty() {
         let peer = plain::start(&site, &workloads)?;
-        println!(
-            "boot           the last unit needs {:.2} times the {peer:.1?} of plain starts, or {BOOT_ALLOWANCE:?} and {:.2} times (aim: 1.5)",
-            ratio(ours, peer),
-            ratio(ours.saturating_sub(BOOT_ALLOWANCE), peer)
-        );
+        for ours in boots {
+            println!(
+                "boot           the last unit needs {:.2} times the {peer:.1?} of plain starts, or {BOOT_ALLOWANCE:?} and {:.2} times (aim: 1.5)",
+                ratio(ours, peer),
+                ratio(ours.saturating_sub(BOOT_ALLOWANCE), peer)
+            );
+        }
     }
     Ok(())
 }
@@ -136,11 +121,9 @@ fn boot(site: &Site) -> Result<Duration> {
     let answers = site.boot()?;
     println!("boot           {}", describe(&answers));
     let after = site.members(&observer)?;
-    let (mut moved, mut lost) = (0, 0);
-    for unit in &site.units {
-        moved += usize::from(after[&unit.name] != before[&unit.name]);
-        lost += site.lost_writes(&observer, unit)?.len();
-    }
+    let has_moved = |unit: &&Unit| after[&unit.name] != before[&unit.name];
+    let moved = site.units.iter().filter(has_moved).count();
+    let lost = lost(site)?;
     println!("boot           {moved} units have moved, and {lost} writes are lost (aim: 0)");
     answers.last().copied().context("the household is empty")
 }
@@ -153,8 +136,14 @@ fn fail_over(site: &Site) -> Result<()> {
             .filter(|name| *name == member.name())
             .count()
     };
+    let observer = site.lab.observer();
+    let (leader, acting) = (observer.database_leader()?, observer.acting_member()?);
+    let roles = |member: &Member| {
+        let all = [(&acting, "the acting agent"), (&leader, "the leader")].into_iter();
+        Vec::from_iter(all.filter(|one| one.0 == member.name()).map(|one| one.1))
+    };
     let mut by_load = Vec::from_iter(site.lab.members());
-    by_load.sort_by_key(load);
+    by_load.sort_by_key(|member| (load(member), roles(member).len()));
     let (observer, fullest) = (by_load[0].observer(), by_load[by_load.len() - 1]);
     let (hit, others): (Vec<&Unit>, Vec<&Unit>) = site
         .units
@@ -169,15 +158,16 @@ fn fail_over(site: &Site) -> Result<()> {
     let answers = site.wait_for_answers(&hit, now())?;
     site.journal.note("Each unit answers.");
     println!(
-        "failover       {} had {} units in {} containers: {} (aim: 60s)",
+        "failover       {} had {} units in {} containers, and the roles {:?}: {} (aim: 60s)",
         fullest.name(),
         hit.len(),
         load(&fullest),
+        roles(fullest),
         describe(&Vec::from_iter(answers.iter().map(|at| *at - cut_at)))
     );
     let (mut older, mut newer) = (0, 0);
     for unit in &hit {
-        let lost = site.lost_writes(&observer, unit)?;
+        let lost = site.take_lost_writes(&observer, unit)?;
         let copied_at = Some(copied_at[&unit.name]);
         let count = lost
             .iter()
@@ -204,7 +194,56 @@ fn fail_over(site: &Site) -> Result<()> {
         now() - returned_at,
         missed(site, &Vec::from_iter(&site.units), returned_at)
     );
+    let line = format!("delete-rescue --outage {} --yes", fullest.name());
+    site.ctl(&observer, &line)?.succeeded()?;
+    move_home(site)
+}
+
+fn reboot(site: &Site) -> Result<()> {
+    let (lab, since) = (&site.lab, now());
+    let power_cycle = |member: &Member| {
+        site.journal.note(&format!("{} reboots.", member.name()));
+        lab.cut_power(&[member])?;
+        lab.restore_power(&[member])
+    };
+    let command = || site.ctl(&lab.observer(), "reboot --all --yes");
+    let (run, count) = lab.rebooting(power_cycle, command)?;
+    site.journal.save("reboot", &run.output);
+    let took = run.succeeded()?.took;
+    println!(
+        "reboot         {count} members reboot in {took:.0?}; {}",
+        harm(site, since)?
+    );
+    move_home(site)
+}
+
+fn move_home(site: &Site) -> Result<()> {
+    let since = now();
+    site.journal.note("The units move home.");
+    let run = site.ctl(&site.lab.observer(), "move --home --yes")?;
+    let took = run.succeeded()?.took;
+    println!(
+        "home           `move --home` takes {took:.0?}; {}",
+        harm(site, since)?
+    );
     Ok(())
+}
+
+/// Describes what a planned operation has done to the writes.
+fn harm(site: &Site, since: Duration) -> Result<String> {
+    let each = site.units.iter().map(|unit| missed(site, &[unit], since));
+    Ok(format!(
+        "a unit misses at most {} writes, and {} are lost (aim: 0)",
+        each.max().unwrap_or_default(),
+        lost(site)?
+    ))
+}
+
+/// Counts the writes that all units have lost since the last count.
+fn lost(site: &Site) -> Result<usize> {
+    let observer = site.lab.observer();
+    let count = |unit| Ok(site.take_lost_writes(&observer, unit)?.len());
+    site.units.iter().map(count).sum()
 }
 
 /// Returns the time of each unit's copy. Fails while a copy is too old to have a write that a failover could lose.

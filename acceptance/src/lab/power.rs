@@ -1,9 +1,10 @@
 //! Cuts and restores the power of members like IncusOS. Unlike [`Member::power_off`], this also ends what the kernel does
 //! in a member's network namespace.
 
+use std::thread;
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 
 use super::{Lab, Member, containers};
 use crate::process::wait_until;
@@ -41,6 +42,27 @@ impl Lab {
             }
             let is_ready = |member: &&Member| member.observer().get("/internal/ready").is_ok();
             Ok(members.iter().all(is_ready))
+        })
+    }
+
+    /// Runs `work`. Meanwhile, shuts down each member whose IncusOS is asked to reboot, and passes it to `power_cycle`.
+    /// Also returns the number of reboots.
+    pub fn rebooting<T: Send>(
+        &self,
+        power_cycle: impl Fn(&Member) -> Result<()>,
+        work: impl FnOnce() -> Result<T> + Send,
+    ) -> Result<(T, usize)> {
+        thread::scope(|scope| {
+            let (work, mut count) = (scope.spawn(work), 0);
+            while !work.is_finished() {
+                if let Some(member) = self.members.iter().find(|member| member.wants_reboot()) {
+                    member.shut_down()?;
+                    power_cycle(member)?;
+                    count += 1;
+                }
+                thread::sleep(Duration::from_millis(200));
+            }
+            Ok((work.join().ok().context("the work panicked")??, count))
         })
     }
 }

@@ -44,7 +44,7 @@ fn boots(context: &Context) -> Result<()> {
             "the apps ran on {before:?}, and run on {after:?}"
         );
         for unit in &site.units {
-            let lost = site.lost_writes(&observer, unit)?;
+            let lost = site.take_lost_writes(&observer, unit)?;
             ensure!(lost.is_empty(), "{} has lost {lost:?}", unit.name);
         }
         Ok(())

@@ -10,15 +10,18 @@ use crate::scenarios::large_household::fleet::MOST_UNITS;
 pub(super) enum Part {
     Rest,
     Boot,
-    /// The power cut of the fullest member, and its return.
+    /// The power cut of the fullest member, its return, and the moves back.
     Failover,
+    /// A rolling reboot, and the moves back.
+    Reboot,
 }
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Settings {
     pub(super) units: usize,
     pub(super) rest: Duration,
-    parts: Vec<Part>,
+    /// In the order in which they run. A part may occur several times.
+    pub(super) parts: Vec<Part>,
 }
 
 impl Settings {
@@ -36,7 +39,8 @@ impl Settings {
             "rest" => Ok(Part::Rest),
             "boot" => Ok(Part::Boot),
             "failover" => Ok(Part::Failover),
-            _ => bail!("HOUSEHOLD_PARTS has {name}; choose from: rest boot failover"),
+            "reboot" => Ok(Part::Reboot),
+            _ => bail!("HOUSEHOLD_PARTS has {name}; choose from: rest boot failover reboot"),
         };
         let minutes = number("HOUSEHOLD_REST_MINUTES", "15", 24 * 60)?;
         let parts = text("HOUSEHOLD_PARTS", "rest boot failover");
@@ -45,10 +49,6 @@ impl Settings {
             rest: Duration::from_secs(60 * minutes as u64),
             parts: parts.split_whitespace().map(part).collect::<Result<_>>()?,
         })
-    }
-
-    pub(super) fn has(&self, part: Part) -> bool {
-        self.parts.contains(&part)
     }
 }
 

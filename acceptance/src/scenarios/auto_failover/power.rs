@@ -1,15 +1,14 @@
 //! Cuts the power of each member in turn, and then reboots them all. The benchmark `failover` prints the same figures.
 
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread::{self, sleep};
+use std::thread::sleep;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
-use serde_json::{Value, json};
+use anyhow::{Result, ensure};
+use serde_json::json;
 
 use super::checkpoint::Checkpoint;
 use super::fleet::{self, ALL};
-use super::site::{SetOnDrop, Site};
+use super::site::Site;
 use crate::lab::{Member, POOL};
 use crate::scenario::Context;
 use crate::scenarios::moves::database::now;
@@ -68,8 +67,8 @@ fn cut_power(site: &Site, member: &Member, before: &Checkpoint) -> Result<PowerC
     );
     ensure!(!own.is_empty(), "{name} has nothing to fail over");
     let mut roles = Vec::from_iter(own.iter().map(|unit| unit.app));
-    roles.extend((leader(site)? == name).then_some("the database leader"));
-    roles.extend((acting_member(site)? == name).then_some("the acting agent"));
+    roles.extend((site.observer().database_leader()? == name).then_some("the database leader"));
+    roles.extend((site.observer().acting_member()? == name).then_some("the acting agent"));
     // A checkpoint often ends just after a copy, which would flatter the loss.
     sleep(Duration::from_millis(fastrand::u64(..10_000)));
 
@@ -101,31 +100,10 @@ fn cut_power(site: &Site, member: &Member, before: &Checkpoint) -> Result<PowerC
     })
 }
 
-fn leader(site: &Site) -> Result<String> {
-    let members = site.observer().list("/1.0/cluster/members?recursion=1")?;
-    let leader = members
-        .iter()
-        .find(|member| member["roles"].to_string().contains("database-leader"));
-    let name = leader.and_then(|member| member["server_name"].as_str());
-    Ok(name.context("Incus lists no database leader")?.to_owned())
-}
-
-fn acting_member(site: &Site) -> Result<String> {
-    let observer = site.observer();
-    let (_, config) = observer.latest_entry("homelab", "lead")?;
-    let lead: Value =
-        serde_json::from_str(config["user.homelab-ops.lead"].as_str().unwrap_or_default())?;
-    let agents = observer.workloads("agent")?;
-    let acting = agents
-        .into_iter()
-        .find(|agent| lead["instance"] == agent.name);
-    Ok(acting.context("no agent acts")?.location)
-}
-
 /// Makes the agent on the database leader the acting one, by stopping the others for a moment. Returns that member.
 fn give_role_to_leader(site: &Site) -> Result<String> {
-    let (leader, observer) = (leader(site)?, site.observer());
-    if acting_member(site)? == leader {
+    let (leader, observer) = (site.observer().database_leader()?, site.observer());
+    if site.observer().acting_member()? == leader {
         return Ok(leader);
     }
     site.journal
@@ -136,7 +114,10 @@ fn give_role_to_leader(site: &Site) -> Result<String> {
         .iter()
         .try_for_each(|agent| observer.stop(&agent.name))?;
     site.eventually("the leader's agent acts", || {
-        ensure!(acting_member(site)? == leader, "another one has the role");
+        ensure!(
+            site.observer().acting_member()? == leader,
+            "another one has the role"
+        );
         Ok(())
     })?;
     for agent in others {
@@ -154,35 +135,16 @@ fn give_role_to_leader(site: &Site) -> Result<String> {
 /// Checks that `reboot --all` loses no write. Returns a line with the longest pauses.
 fn reboot_all(site: &Site) -> Result<String> {
     delete_rescue_volumes(site)?;
-    let (since, is_over) = (now(), AtomicBool::new(false));
-    let firmware = || -> Result<usize> {
-        let mut count = 0;
-        while !is_over.load(Ordering::Relaxed) {
-            if let Some(member) = site
-                .lab
-                .members()
-                .iter()
-                .find(|member| member.wants_reboot())
-            {
-                member.shut_down()?;
-                site.cut_power(&[member])?;
-                site.restore_power(&[member])?;
-                count += 1;
-            }
-            sleep(Duration::from_millis(200));
-        }
-        Ok(count)
-    };
+    let since = now();
     site.journal.note("`reboot --all` begins.");
-    let (run, count) = thread::scope(|scope| {
-        let firmware = scope.spawn(firmware);
-        let end = SetOnDrop(&is_over);
-        let run = site.ctl("reboot --all --yes");
-        drop(end);
-        (run, firmware.join())
-    });
-    let count = count.ok().context("the reboots panicked")??;
-    let run = run?.succeeded()?;
+    let reboot = |member: &Member| {
+        site.cut_power(&[member])?;
+        site.restore_power(&[member])
+    };
+    let (run, count) = site
+        .lab
+        .rebooting(reboot, || site.ctl("reboot --all --yes"))?;
+    let run = run.succeeded()?;
     site.journal.save("reboot", &run.output);
     ensure!(count == 3, "{count} members have rebooted");
 

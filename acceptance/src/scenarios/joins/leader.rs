@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use serde_json::Value;
 
 use super::site::{MemberConfig, Site, expect_tidy};
 use crate::lab::{Incus, Member};
@@ -109,16 +108,7 @@ fn apply_while_leader_dies(
 }
 
 fn leader(site: &Site) -> Result<String> {
-    let members = site.observer().list("/1.0/cluster/members?recursion=1")?;
-    let leads = |member: &&Value| {
-        let roles = member["roles"].as_array().into_iter().flatten();
-        roles.into_iter().any(|role| role == "database-leader")
-    };
-    let found = members
-        .iter()
-        .find(leads)
-        .context("the database has no leader")?;
-    let name = found["server_name"].as_str().unwrap_or_default().to_owned();
+    let name = site.observer().database_leader()?;
     ensure!(
         VOTERS.contains(&name.as_str()),
         "the leader {name} is not one of {VOTERS:?}"

@@ -266,13 +266,17 @@ impl Site {
             .collect())
     }
 
-    /// Returns the confirmed writes that an app of the unit lacks.
-    pub(crate) fn lost_writes(&self, observer: &Observer, unit: &Unit) -> Result<Vec<Write>> {
+    /// Returns the confirmed writes that an app of the unit lacks, and forgets them.
+    pub(crate) fn take_lost_writes(&self, observer: &Observer, unit: &Unit) -> Result<Vec<Write>> {
         // The logs can lack a write that is confirmed after this line.
         let writes = self.writes(unit);
         let workloads = self.workloads(observer)?;
         let log = |app: &String| observer.read_file(&text(&workloads[app]["name"]), "/data/log");
-        Ok(writes.missing_in(&unit.apps().iter().map(log).collect::<Result<Vec<_>>>()?))
+        let lost = writes.missing_in(&unit.apps().iter().map(log).collect::<Result<Vec<_>>>()?);
+        if let Some(writes) = lock(&self.writes).get_mut(&unit.name) {
+            writes.0.retain(|write| !lost.contains(write));
+        }
+        Ok(lost)
     }
 
     /// Returns the time of each unit's newest copy, by the unit's name. It reads the records with one request, because

@@ -126,7 +126,9 @@ async fn machine(
 }
 
 async fn bridges(cluster: &Cluster) -> Result<Vec<ManagedBridge>, Error> {
-    let all = preflight::networks(cluster).await?.into_iter();
+    let all = crate::observe::networks::complete(cluster)
+        .await?
+        .into_iter();
     let bridges = all.filter(|one| one.managed && one.r#type == "bridge");
     Ok(bridges
         .map(|one| ManagedBridge {

@@ -9,7 +9,7 @@ pub mod catalog;
 pub(crate) mod disposal;
 pub(crate) mod fetch;
 pub mod files;
-pub(crate) mod freeze;
+pub mod freeze;
 pub mod import;
 pub(crate) mod lifecycle;
 pub(crate) mod record;

@@ -24,6 +24,7 @@ use domain_fleet::store::read;
 use domain_fleet::store::record::{Keys, encode};
 use domain_fleet::store::rollout_record::RolloutRecord;
 pub use domain_fleet::store::{AppRecord, Fleet};
+use domain_fleet::unit::Unit;
 use domain_spec::app::secret::Secrets;
 use domain_spec::value::moment::Moment;
 use futures_util::future::BoxFuture;
@@ -56,6 +57,38 @@ pub fn read_fleet(cluster: &Cluster) -> BoxFuture<'_, Result<Arc<Fleet>, Error>>
 /// Returns the cached result of this process's last read of the fleet, or reads the fleet if there is none.
 pub(crate) async fn known_fleet(cluster: &Cluster) -> Result<Arc<Fleet>, Error> {
     cluster.reads.fleet.last_or_read(list_fleet(cluster)).await
+}
+
+/// Reads a fleet that has only the latest data record of `unit`. That costs Incus a tenth of the whole fleet.
+pub(crate) async fn read_data(cluster: &Cluster, unit: &Unit) -> Result<Fleet, Error> {
+    let (project, key) = (&cluster.fleet_project, unit.key());
+    loop {
+        let revision = highest(&names(cluster).await?, Kind::Data, &key);
+        if revision == 0 {
+            return Ok(Fleet::default());
+        }
+        let name = RevisionName {
+            kind: Kind::Data,
+            name: key.clone(),
+            revision,
+        };
+        match cluster
+            .client
+            .send(profile::get(project, &name.to_string()))
+            .await
+        {
+            Ok(one) => {
+                return Ok(read::fleet(
+                    project,
+                    [(one.name.as_str(), &one.config)],
+                    RFC_3339,
+                ));
+            }
+            // Another process has replaced the record since.
+            Err(error) if error.is_not_found() => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
 }
 
 async fn list_fleet(cluster: &Cluster) -> Result<Fleet, Error> {

@@ -10,7 +10,6 @@ use domain_spec::app::agent::shipped_version;
 use incus::instance::{self, Instance};
 use incus::{image, profile, project};
 
-use crate::app::preflight;
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::context::fence::Fence;
@@ -34,7 +33,9 @@ pub async fn find(cluster: &Cluster) -> Result<Leftovers, Error> {
     )
     .map_err(Error::refused)?;
 
-    let bridges = preflight::networks(cluster).await?.into_iter();
+    let bridges = crate::observe::networks::complete(cluster)
+        .await?
+        .into_iter();
     let mut found = Leftovers {
         instances: helpers.into_iter().map(|one| one.name).collect(),
         images: images(cluster, &staying).await?,

@@ -42,6 +42,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use domain_spec::agent::AgentSettings;
 use domain_spec::app::secret::Secrets;
 use domain_spec::app::{AppSpec, AppType};
+use domain_spec::bridge_name;
 use domain_spec::service::Service;
 use domain_spec::stack::StackSpec;
 use domain_spec::value::moment::Moment;
@@ -126,6 +127,18 @@ pub struct Fleet {
 }
 
 impl Fleet {
+    /// Returns the names of the bridges that belong to an app or an isolated stack. An apply publishes an app only when
+    /// its bridge is complete.
+    pub fn own_bridges(&self, project: &str) -> BTreeSet<String> {
+        let bridge = |spec: &AppSpec| {
+            let own = || bridge_name::of(&format!("{project}/{}", spec.name));
+            spec.isolated_bridge(project)
+                .or_else(|| spec.has_own_bridge.then(own))
+        };
+        let specs = self.apps.values().filter_map(AppRecord::spec);
+        specs.filter_map(bridge).collect()
+    }
+
     /// Returns the apps that have a `service.address`, now or in their last successful spec.
     pub fn with_addresses(&self) -> impl Iterator<Item = (&str, &Service)> {
         self.apps.iter().filter_map(|(name, record)| {

@@ -3,10 +3,11 @@
 pub mod reload;
 
 use domain_automation::agent::firewall::probe::{Interface, Subnets};
-use incus::network::{self, Network};
+use incus::network::Network;
 
 use crate::cluster::Cluster;
 use crate::error::Error;
+use crate::observe::networks;
 use crate::service::{bridge, host};
 
 /// Only this project can have bridges.
@@ -14,7 +15,7 @@ const PROJECT: &str = "default";
 
 /// Returns the subnets of the member to which the client is connected.
 pub async fn subnets(cluster: &Cluster) -> Result<Subnets, Error> {
-    let networks = cluster.client.send(network::list(PROJECT)).await?;
+    let networks = networks::of_project(cluster, PROJECT).await?;
     let mut lan = None;
     if let Some(address) = host::address(cluster, &networks, &None).await?
         && let Some(interface) = host::lan_interface(cluster, address).await?

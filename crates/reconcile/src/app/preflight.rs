@@ -102,7 +102,7 @@ async fn read_facts(cluster: &Cluster) -> Result<Facts, Error> {
         list_profiles(cluster),
         pools(cluster),
         groups(cluster),
-        networks(cluster),
+        observe::networks::list(cluster),
         instances(cluster),
     )?;
     let default_profile = profiles.iter().find(|one| one.name == "default");
@@ -151,8 +151,8 @@ async fn read_facts(cluster: &Cluster) -> Result<Facts, Error> {
             .map(|one| one.name.clone())
             .collect(),
         networks: networks
-            .into_iter()
-            .map(|one| (one.name, one.r#type))
+            .iter()
+            .map(|one| (one.name.clone(), one.r#type.clone()))
             .collect(),
         server,
         instances,
@@ -220,10 +220,6 @@ async fn groups(cluster: &Cluster) -> Result<Option<BTreeSet<String>>, Error> {
     }
     let groups = cluster.client.send(cluster::group::list()).await?;
     Ok(Some(groups.into_iter().map(|group| group.name).collect()))
-}
-
-pub(crate) async fn networks(cluster: &Cluster) -> Result<Vec<network::Network>, Error> {
-    Ok(observe::networks::list(cluster).await?.to_vec())
 }
 
 /// Returns `facts` with the instances as they are now. The other facts take Incus ten times as long.

@@ -11,10 +11,9 @@ use ipnet::Ipv4Net;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-use crate::app::preflight;
 use crate::cluster::Cluster;
 use crate::error::Error;
-use crate::observe::Listing;
+use crate::observe::{Listing, networks};
 use crate::service::{host, listen_ip, on};
 use crate::stack::locks::Locks;
 
@@ -101,7 +100,7 @@ async fn own_address(
         .and_then(|name| listen_ip(listing.urls.get(name)?))
     {
         Some(address) => Ok(Some(address)),
-        None => host::address(cluster, &preflight::networks(cluster).await?, member).await,
+        None => host::address(cluster, &networks::known(cluster).await?, member).await,
     }
 }
 

@@ -1,15 +1,21 @@
-//! Lists the networks. For each one, Incus searches all profiles for its users, and a fleet has hundreds of profiles.
+//! Reads the networks. For each one that it shows, Incus searches all profiles for its users, and a fleet has hundreds
+//! of profiles. Each app or stack may have a bridge of its own, so those are read from the kernel's state instead.
 
 use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use incus::network::{self, Network};
+use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
+use incus::network::{self, Network, NetworkState};
 use tokio::sync::Mutex;
 
 use crate::cluster::Cluster;
 use crate::cluster::single_flight::SingleFlight;
 use crate::error::Error;
+use crate::store;
+
+const CONCURRENT_READS: usize = 8;
 
 /// A process without events sees an edit of a network after this time at the latest.
 const MAX_AGE: Duration = Duration::from_secs(300);
@@ -35,15 +41,81 @@ impl Cluster {
     }
 }
 
-/// Lists the project's networks. Returns an empty list if the project is missing, which a separate check reports.
+/// Lists the project's networks with all their settings, which takes seconds in a large fleet.
+pub(crate) async fn complete(cluster: &Cluster) -> Result<Vec<Network>, Error> {
+    match cluster.client.send(network::list(&cluster.project)).await {
+        Err(error) if error.is_not_found() => Ok(Vec::new()),
+        networks => Ok(networks?),
+    }
+}
+
+/// Reads the networks of `project`. The config of an app's or a stack's own bridge has only its addresses.
+/// Returns an empty list if the project is missing, which a separate check reports.
+pub(crate) async fn of_project(cluster: &Cluster, project: &str) -> Result<Vec<Network>, Error> {
+    let names = match cluster.client.send(network::names(project)).await {
+        Err(error) if error.is_not_found() => Vec::new(),
+        names => names?,
+    };
+    // A restricted client may not read the fleet.
+    let own = match store::known_fleet(cluster).await {
+        Ok(fleet) => fleet.own_bridges(&cluster.project),
+        Err(_) => BTreeSet::new(),
+    };
+    let reads = names.into_iter().map(|name| {
+        let is_own = own.contains(&name);
+        read_one(cluster, project, name, is_own)
+    });
+    let reads = stream::iter(Vec::from_iter(reads)).buffered(CONCURRENT_READS);
+    let networks: Vec<Option<Network>> = reads.try_collect().await?;
+    Ok(networks.into_iter().flatten().collect())
+}
+
+async fn read_one(
+    cluster: &Cluster,
+    project: &str,
+    name: String,
+    is_own: bool,
+) -> Result<Option<Network>, Error> {
+    // The bridge is down on a member that is evacuated or starting.
+    if is_own
+        && let Ok(state) = cluster.client.send(network::state(project, &name)).await
+        && let Some(config) = addresses(&state)
+    {
+        return Ok(Some(Network {
+            name,
+            r#type: "bridge".to_owned(),
+            managed: true,
+            status: "Created".to_owned(),
+            config,
+            ..Network::default()
+        }));
+    }
+    match cluster.client.send(network::get(project, &name)).await {
+        Ok(network) => Ok(Some(network)),
+        // The list of Incus omits these too, such as a tunnel whose type it can't tell without Open vSwitch.
+        Err(error) if error.status().is_some_and(|status| status != 503) => Ok(None),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Returns the keys `ipv4.address` and `ipv6.address` of a bridge, or `None` if it has no IPv4 address.
+fn addresses(state: &NetworkState) -> Option<BTreeMap<String, String>> {
+    let entry = |key: &str, family: &str| {
+        let mut global = state.addresses.iter().filter(|one| one.scope == "global");
+        let one = global.find(|one| one.family == family)?;
+        Some((key.to_owned(), format!("{}/{}", one.address, one.netmask)))
+    };
+    let mut config = BTreeMap::from([entry("ipv4.address", "inet")?]);
+    config.extend(entry("ipv6.address", "inet6"));
+    Some(config)
+}
+
+/// Like [`of_project`], for the cluster's project. Concurrent callers share one read.
 pub(crate) async fn list(cluster: &Cluster) -> Result<Arc<Vec<Network>>, Error> {
     let shared = &cluster.reads.networks;
     let read = async {
         let changes = shared.changes.load(Ordering::SeqCst);
-        let networks = match cluster.client.send(network::list(&cluster.project)).await {
-            Err(error) if error.is_not_found() => Vec::new(),
-            networks => networks?,
-        };
+        let networks = Box::pin(of_project(cluster, &cluster.project)).await?;
         Ok::<_, Error>(Listed {
             networks: Arc::new(networks),
             changes,

@@ -21,10 +21,11 @@ pub(crate) async fn update<T>(
     unit: &Unit,
     change: impl Fn(&mut DataRecord) -> T,
 ) -> Result<T, Error> {
+    let known = retry_transient(|| store::known_fleet(&context.cluster)).await?;
     let mut attempts = 1;
     loop {
-        let fleet = retry_transient(|| store::read_fleet(&context.cluster)).await?;
-        if let Some(unreadable) = fleet.unreadable_of(unit) {
+        let fleet = retry_transient(|| store::read_data(&context.cluster, unit)).await?;
+        if let Some(unreadable) = fleet.unreadable_of(unit).or(known.unreadable_of(unit)) {
             return Err(Error::refused(unreadable.refusal()));
         }
         let before = fleet.data_of(unit).cloned().unwrap_or_default();

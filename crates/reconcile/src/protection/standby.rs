@@ -255,7 +255,7 @@ async fn match_snapshots(context: &Context, unit: &Unit, copy: &VolumeCopy) -> R
     {
         return Ok(());
     }
-    let fleet = store::read_fleet(&context.cluster).await?;
+    let fleet = store::read_data(&context.cluster, unit).await?;
     let record = fleet.data_of(unit);
     if record.is_some_and(|record| record.needs_set(PointKind::Rescue, &copy.id)) {
         return Err(Error::refused(format!(

@@ -101,7 +101,9 @@ async fn delete_rest(context: &Context) -> Result<(), Error> {
     let instances = client.send(instance::list_everywhere()).await?.into_iter();
     let images = client.send(image::list(NAME)).await?.into_iter();
     let profiles = client.send(profile::names(NAME)).await?.into_iter();
-    let bridges = preflight::networks(cluster).await?.into_iter();
+    let bridges = crate::observe::networks::complete(cluster)
+        .await?
+        .into_iter();
     let rest = Leftovers {
         instances: instances
             .filter(|one| one.project == NAME)

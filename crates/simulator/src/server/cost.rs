@@ -105,7 +105,7 @@ fn of(state: &State, call: &Call) -> Work {
         ("GET", ["networks", _], _) => (350 * profiles, 0),
         ("GET", ["profiles"], true) if call.project() != "default" => (170 * profiles, 0),
         ("GET", ["instances"], true) => (1_100 * instances, 0),
-        ("GET", [_] | ["operations", ..] | ["cluster", ..], _) => (2_000, 0),
+        ("GET", [_] | ["operations" | "cluster" | "networks" | "profiles", ..], _) => (2_000, 0),
         ("PUT", ["instances", _, "state"], _) if has("\"start\"") => (1_400_000, 0),
         ("POST", ["instances"], _) => (500_000, 0),
         ("POST", ["storage-pools", _, "volumes", "custom"], _) => (160_000, 0),

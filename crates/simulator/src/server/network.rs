@@ -1,7 +1,7 @@
 //! Network endpoints. The managed bridges carry no traffic, and only `incusbr0` has forwards.
 
 pub(super) mod change;
-pub(super) mod uplink;
+mod uplink;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -104,6 +104,28 @@ pub(super) fn list(incus: &Incus, call: &Call) -> HandlerResult {
 pub(super) fn get(incus: &Incus, call: &Call, name: &str) -> HandlerResult {
     let shown = shown(&incus.state(), call, name);
     Ok(Answer::sync(&shown.ok_or_else(not_found)?))
+}
+
+/// Handles `GET /1.0/networks/NAME/state`.
+pub(super) fn state(incus: &Incus, call: &Call, name: &str) -> HandlerResult {
+    let bridge = incus.state().networks.get(name).cloned();
+    // The bridge of a private network has no address. Its tunnels are not simulated, so it has no state either.
+    let has_tunnels = |config: &BTreeMap<String, String>| {
+        config.get("ipv4.address").is_some_and(|one| one == "none")
+    };
+    let Some(bridge) = bridge.filter(|one| !has_tunnels(&one.config)) else {
+        return uplink::state(incus, call, name);
+    };
+    let address = |(key, family): (&str, &str)| {
+        let (address, netmask) = bridge.config.get(key)?.split_once('/')?;
+        Some(json!({ "family": family, "address": address, "netmask": netmask, "scope": "global" }))
+    };
+    let keys = [("ipv4.address", "inet"), ("ipv6.address", "inet6")];
+    Ok(Answer::sync(&json!({
+        "addresses": Vec::from_iter(keys.into_iter().filter_map(address)),
+        "counters": null, "hwaddr": "", "mtu": 1500, "state": "up", "type": "broadcast",
+        "bridge": { "upper_devices": [] },
+    })))
 }
 
 pub(super) fn find(name: &str) -> Result<(), ApiError> {

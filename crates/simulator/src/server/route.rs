@@ -269,7 +269,7 @@ async fn networks(incus: &Incus, call: &Call, path: &[&str]) -> HandlerResult {
         ("DELETE", [name]) => network::change::delete(incus, name),
         ("GET", [name]) => network::get(incus, call, name),
         ("PATCH", [name]) => network::change::patch(incus, call, name),
-        ("GET", [name, "state"]) => network::uplink::state(incus, call, name),
+        ("GET", [name, "state"]) => network::state(incus, call, name),
         ("GET", [_, "forwards"]) => forward::list(incus, call),
         ("POST", [_, "forwards"]) => forward::create(incus, call),
         ("GET", [_, "forwards", address]) => forward::get(incus, call, address),

@@ -16,6 +16,7 @@ use tokio::time::{Instant, sleep};
 use super::{PROJECT, delete, get, name};
 use crate::cluster::Cluster;
 use crate::error::Error;
+use crate::observe::networks;
 use crate::service::owner;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -30,7 +31,7 @@ pub(in crate::service) struct UnfinishedBridges(BTreeMap<String, Instant>);
 impl UnfinishedBridges {
     /// Returns the lowest name of a bridge besides `own` that a process may be creating now.
     async fn in_progress(&mut self, cluster: &Cluster, own: &str) -> Result<Option<String>, Error> {
-        let mut networks = cluster.client.send(network::list(PROJECT)).await?;
+        let mut networks = networks::of_project(cluster, PROJECT).await?;
         networks.retain(|one| {
             one.managed && one.status != "Created" && is_ours(&one.name) && one.name != own
         });

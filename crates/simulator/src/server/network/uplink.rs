@@ -16,8 +16,7 @@ pub(super) fn shown(state: &State, name: &str) -> Option<Value> {
     })
 }
 
-/// Handles `GET /1.0/networks/NAME/state`. No other interface has a state here.
-pub(in super::super) fn state(incus: &Incus, call: &Call, name: &str) -> HandlerResult {
+pub(super) fn state(incus: &Incus, call: &Call, name: &str) -> HandlerResult {
     let state = incus.state();
     let member = state.member(state.requested_member(call));
     let Some(member) = member.filter(|_| state.uplink == Some(name)) else {

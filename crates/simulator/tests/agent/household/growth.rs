@@ -4,6 +4,7 @@ use domain_fleet::data::point::PointKind;
 use domain_fleet::unit::Unit;
 use domain_protection::duty::Duty;
 use domain_protection::moves::Request;
+use domain_spec::app::{AppSpec, AppType};
 use domain_spec::protection::Failover;
 use reconcile::moves;
 use reconcile::protection::{self, catalog, restore};
@@ -11,6 +12,7 @@ use reconcile::recovery::{self, Answer};
 use tokio::time::sleep;
 
 use super::{Household, single};
+use crate::fixtures::stacks::{app, apply_stack_with};
 use crate::site::{Site, play, seconds};
 
 /// Returns the requests that `operation` has sent, and the number of volumes in the answers.
@@ -141,5 +143,32 @@ fn a_frozen_stack_waits_for_no_list_of_all_instances() {
             frozen.iter().all(|line| !line.contains("recursion=1")),
             "{frozen:#?}"
         );
+    });
+}
+
+#[test]
+fn a_rollout_lets_incus_search_the_users_of_no_other_stacks_bridge() {
+    play(async {
+        let site = Site::on_driver(3, simulator::server::Driver::Btrfs).await;
+        site.control.claim_incus_7();
+        let spec = |stack: &str, image| AppSpec {
+            stack: Some(stack.to_owned()),
+            ..app(&format!("{stack}db"), AppType::GenericExclusive, image)
+        };
+        for stack in ["a", "b", "c"] {
+            apply_stack_with(&site.provider(None), stack, Default::default(), true)
+                .await
+                .expect("a stack");
+            site.apply(&spec(stack, "v1")).await.expect("an app");
+        }
+        site.requests();
+        site.apply(&spec("a", "v2")).await.expect("a rollout");
+        let searches = |line: &String| {
+            let of = |stack| domain_spec::bridge_name::of_stack("default", stack);
+            let is_get = |stack| line.starts_with(&format!("GET /1.0/networks/{}?", of(stack)));
+            is_get("b") || is_get("c") || line.contains("/networks?") && line.contains("recursion")
+        };
+        let lines = site.requests().into_iter().map(|(_, line)| line);
+        assert_eq!(Vec::from_iter(lines.filter(searches)), [""; 0]);
     });
 }

@@ -45,9 +45,12 @@ pub(super) async fn run(args: Evacuate) -> Result<String> {
         ));
     }
     if args.end {
-        text::print([format!(
-            "Incus starts the instances that the evacuation has stopped on {member}. Those that it has moved stop briefly, and move back."
-        )])?;
+        text::print([
+            format!("The apps that the evacuation has stopped on {member} start again."),
+            "The instances that Incus itself has moved stop briefly, and move back.".to_owned(),
+            "The apps and stacks that have moved with their data stay where they are, until you run `homelabctl move --home`."
+                .to_owned(),
+        ])?;
     } else {
         let snapshot = snapshot::read(&cluster).await?;
         let view = snapshot.view(&cluster.project);

@@ -43,9 +43,6 @@ pub(super) async fn run(args: DeleteRescue) -> Result<String> {
     let (rescues, refusals) = match args.outage {
         Some(member) => {
             let (rescues, refusals) = rescue::plan_outage(&cluster, &member, args.force).await?;
-            if rescues.is_empty() && refusals.is_empty() {
-                return Err(format!("no outage has left a rescue volume on {member:?}. `homelabctl status` lists all rescue volumes").into());
-            }
             // A volume that appears while the person is reading stays.
             request.names = rescues.iter().map(|one| one.volume.name.clone()).collect();
             request.member = Some(member);

@@ -230,8 +230,8 @@ pub(crate) fn unresponsive_member(name: &str, silence: UnresponsiveReason) -> Di
     let (summary, detail) = match silence {
         UnresponsiveReason::Offline => (
             format!("Member {name} is offline"),
-            "The next apply starts the member's stateless apps on other members. All other apps on the member stay down until it \
-             returns. If the machine will not come back, set `on_destroy = { force = true }` on its \
+            "The next apply starts the member's stateless apps on other members. Its other apps stay down until it returns, \
+             unless they fail over or you restore them. If the machine will not come back, set `on_destroy = { force = true }` on its \
              `homelab_cluster_member`, apply, and remove that resource from the configuration. All data on the machine \
              is then lost.",
         ),

@@ -11,6 +11,7 @@ use domain_fleet::unit::Unit;
 use domain_fleet::view::FleetView;
 use domain_fleet::volume_copy::StoredVolume;
 use domain_protection::moves::{Departure, effects};
+use domain_protection::network_lease::outlook::spare_members;
 use domain_protection::report::last_copy;
 use domain_spec::app::keys::EVACUATE;
 use domain_spec::app::{AppSpec, AppType, Replicas};
@@ -198,6 +199,9 @@ impl MemberWork {
         let has_copy =
             |unit: &&Unit| last_copy(fleet, unit).is_some_and(|copy| copy.member == member);
         let standbys = fleet.data.keys().filter(has_copy).map(Unit::to_string);
+        let is_too_few = self == Self::Evacuation && spare_members(view, member) == Some(0);
+        let mut automatic = fleet.protected_units();
+        automatic.retain(|unit| is_too_few && fleet.has_auto_failover(unit));
         let lines = [
             list(
                 "These jobs need the member",
@@ -207,6 +211,10 @@ impl MemberWork {
             list(
                 "These have their standby there, and can't fail over without it",
                 standbys,
+            ),
+            list(
+                "These can't fail over automatically until the evacuation ends",
+                automatic.iter().map(Unit::to_string),
             ),
         ];
         lines.into_iter().flatten().collect()

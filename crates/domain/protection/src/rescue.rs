@@ -66,6 +66,7 @@ pub(crate) fn is_from_outage(fleet: &Fleet, unit: &Unit, volume: &StoredVolume) 
 
 impl Inventory<'_> {
     /// Returns the volumes that outages have left on `member` and that may go, and the reason for each that must stay.
+    /// If there is none of either, returns the reason for that.
     pub fn plan_outage(&self, member: &str, is_forced: bool) -> (Vec<Rescue>, Vec<String>) {
         let (mut rescues, mut refusals) = (Vec::new(), Vec::new());
         let here = self.volumes.iter().filter(|one| one.member == member);
@@ -77,7 +78,29 @@ impl Inventory<'_> {
                 }
             }
         }
+        if rescues.is_empty() && refusals.is_empty() {
+            refusals.push(self.why_none(member));
+        }
         (rescues, refusals)
+    }
+
+    /// Says why `member` has no rescue volume of an outage.
+    fn why_none(&self, member: &str) -> String {
+        let mut stale = self.fleet.data.values().flat_map(|(_, one)| &one.stale);
+        let names = Vec::from_iter(self.members.iter().map(|one| one.name.as_str()));
+        if stale.any(|one| one.member == member) {
+            format!(
+                "member {member} still has its data from before the outage. The agent turns it into rescue volumes after \
+                 the member has returned; run this command again then"
+            )
+        } else if names.is_empty() || names.contains(&member) {
+            format!(
+                "no outage has left a rescue volume on {member}. `homelabctl status` lists all rescue volumes"
+            )
+        } else {
+            let names = names.join(", ");
+            format!("the cluster has no member {member:?}. Its members are: {names}")
+        }
     }
 
     /// Returns the volumes to delete, or the reason for each that must stay.
@@ -343,8 +366,8 @@ mod tests {
         for (is_from_outage, member, is_forced, expected) in [
             (true, "m1", false, (vec![NAME], 1)),
             (true, "m1", true, (vec![NAME, "homelab.rescue.7.1"], 0)),
-            (true, "m2", true, (vec![], 0)),
-            (false, "m1", true, (vec![], 0)),
+            (true, "m2", true, (vec![], 1)),
+            (false, "m1", true, (vec![], 1)),
         ] {
             let mut fleet = fleet();
             for (_, record) in fleet.data.values_mut() {

@@ -48,6 +48,15 @@ async fn a_database_waits_for_its_member() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_status_no_longer_doubts_that_a_workload_is_off_once_its_member_is_fenced() {
+    let site = Site::with(&["db"]).await;
+    let member = &site.instances_of("db")[0].member;
+    site.control.power_off(member);
+    site.fence(member).await;
+    site.expect_reported("is off with its member").await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_power_cut_of_the_whole_site_replaces_nothing() {
     let site = with_three_replicas().await;
     site.control

@@ -135,13 +135,13 @@ impl Site {
         all
     }
 
-    async fn expect_in_status(&self, text: &str) {
+    pub(crate) async fn expect_in_status(&self, text: &str) {
         let report = format!("{:#?}", self.full_report().await);
         assert!(report.contains(text), "{text} is not in {report}");
     }
 
     /// Waits until Incus lists a member that is off as offline, and confirms that.
-    async fn fence(&self, member: &str) {
+    pub(crate) async fn fence(&self, member: &str) {
         sleep(seconds(25)).await;
         recovery::confirm(&self.person(), member, async |_| Answer::Nothing)
             .await

@@ -50,7 +50,8 @@ pub fn kept_member_warning(
         format!("The {unit} was moved to {member}, and stays there"),
         format!(
             "The configuration still names {declared}. Change that line to:\n\n  member = {member:?}\n\nTo move it back instead, \
-             run `homelabctl move {flag}{} {declared} --allow-stop`.",
+             run `homelabctl move {flag}{} {declared} --allow-stop`. After an outage or an evacuation, \
+             `homelabctl move --home` moves all apps back.",
             unit.name()
         ),
     ))

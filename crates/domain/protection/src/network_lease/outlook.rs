@@ -77,6 +77,13 @@ pub fn check_armed<'a, 'b>(
     }
 }
 
+/// Returns how many more members than a majority are online beside `member`, or `None` if they are no majority.
+pub fn spare_members(view: &FleetView<'_>, member: &str) -> Option<usize> {
+    let others = view.members.iter().filter(|one| one.name != member);
+    let online = others.filter(|one| one.status == MemberStatus::Online);
+    online.count().checked_sub(view.members.len() / 2 + 1)
+}
+
 /// Checks all that a failover needs besides the lease.
 pub(super) fn check_possible<'a>(
     view: &FleetView<'a>,
@@ -95,10 +102,17 @@ pub(super) fn check_possible<'a>(
         ));
     }
     let copy = failover::copy(view, unit, home)?;
-    let others = view.members.iter().filter(|one| one.name != home);
-    let online = others.filter(|one| one.status == MemberStatus::Online);
-    if 2 * online.count() <= view.members.len() {
-        return Err(format!("the cluster would have no quorum without {home}"));
+    if spare_members(view, home).is_none() {
+        let mut others = view.members.iter().filter(|one| one.name != home);
+        return Err(
+            match others.find(|one| one.status == MemberStatus::Evacuated) {
+                Some(one) => format!(
+                    "{} is evacuated, so too few agents would remain without {home}",
+                    one.name
+                ),
+                None => format!("the cluster would have no quorum without {home}"),
+            },
+        );
     }
     // The loss of an offline member has stopped growing. The fence measures it.
     let age = view.now.since(copy.at);

@@ -73,6 +73,11 @@ async fn after_an_outage_one_command_moves_all_back_and_one_deletes_its_rescue_v
     sleep(seconds(180)).await;
     site.write(2);
     assert_eq!(site.offer().await, None, "the home is still off");
+    for (member, reason) in [(&**home, "still has its data"), ("m22", "has no member")] {
+        let planned = Box::pin(rescue::plan_outage(&site.cluster, member, false)).await;
+        let (_, refusals) = planned.expect("a look");
+        assert!(refusals.concat().contains(reason), "{refusals:?}");
+    }
 
     site.control.bring_back(home);
     sleep(seconds(240)).await;

@@ -3,6 +3,7 @@
 use domain_fleet::observation::{Observation, Status, Workload};
 use domain_fleet::report::{Finding, Report};
 use domain_fleet::store::entry::Kind;
+use domain_fleet::store::fence::is_confirmed;
 use domain_fleet::store::rollout_record::StopCause;
 use domain_fleet::store::rollout_record::kill::Kill;
 use domain_fleet::store::unreadable::Blocked;
@@ -313,8 +314,13 @@ impl App<'_> {
             match slot {
                 Slot::Unreachable(lost) => found.push(Finding::new(
                     format!(
-                        "Workload {} is out of reach, and may still be running",
-                        lost.name_and_member()
+                        "Workload {} is {}",
+                        lost.name_and_member(),
+                        match &lost.member {
+                            Some(member) if is_confirmed(self.view, member) =>
+                                "off with its member",
+                            _ => "out of reach, and may still be running",
+                        }
                     ),
                     recovery::advice(self.view, self.name, lost),
                 )),

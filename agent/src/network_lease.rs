@@ -1,7 +1,7 @@
 //! Keeps the network leases of this member's workloads, and votes on those of the others. Every agent does this, acting or
 //! not. `domain_protection::network_lease` makes the decisions.
 //!
-//! The beats never wait for Incus. The requests to Incus run beside them, in `setup` and `steps`.
+//! The beats never wait for Incus. The requests to Incus run beside them, in `setup`, `steps` and `thaw`.
 
 mod driver;
 mod frame;
@@ -10,6 +10,7 @@ mod linux;
 mod release;
 mod setup;
 mod steps;
+mod thaw;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -18,7 +19,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use domain_automation::agent::Pass;
 use domain_automation::agent::role::Role;
 use domain_fleet::observation::{Member, Workload};
-use domain_fleet::store::network_lease::LeaseMember;
+use domain_fleet::store::network_lease::{BootId, LeaseMember};
 use domain_fleet::view::FleetView;
 use domain_protection::network_lease::{BEAT_INTERVAL, Hearing, Step};
 use domain_spec::app::agent::GATE_NIC;
@@ -52,11 +53,17 @@ struct Observed {
     /// This member's state as Incus has it.
     published: Option<LeaseMember>,
     steps: Vec<Step>,
+    /// The voter on the member of the acting agent.
+    acting_boot: Option<BootId>,
+    /// The workloads of apps and jobs on this member.
+    workloads: BTreeSet<String>,
 }
 
 pub(crate) struct NetworkLeases {
     driver: Mutex<LeaseDriver>,
     observed: watch::Sender<Option<Observed>>,
+    /// The voters that this agent hears now.
+    present: watch::Sender<BTreeSet<BootId>>,
     /// The workloads that are cut off.
     pub(crate) closed: watch::Sender<BTreeSet<String>>,
     /// Notified when something has happened that needs a pass.
@@ -69,6 +76,7 @@ impl NetworkLeases {
         Self {
             driver: Mutex::new(LeaseDriver::new(host, fleet_project)),
             observed: watch::Sender::new(None),
+            present: watch::Sender::default(),
             closed: watch::Sender::default(),
             changed: Notify::new(),
             restart: Notify::new(),
@@ -87,6 +95,7 @@ impl NetworkLeases {
             () = self.beat(polls) => {}
             _ = Box::pin(setup::run(self)) => {}
             _ = Box::pin(steps::run(self)) => {}
+            _ = Box::pin(thaw::run(self)) => {}
         }
     }
 
@@ -113,6 +122,10 @@ impl NetworkLeases {
                     tracing::warn!("these workloads have no lease, and are cut off: {closed:?}");
                 }
                 self.closed.send_replace(closed);
+            }
+            let present = self.hearing().present;
+            if *self.present.borrow() != present {
+                self.present.send_replace(present);
             }
             if is_changed {
                 self.changed.notify_one();
@@ -158,6 +171,11 @@ impl NetworkLeases {
         if needs_restart && is_used && !is_leaving {
             self.restart.notify_one();
         }
+        let lead = view.fleet.lead.as_ref().map(|lead| &lead.instance);
+        let acting = agents.workloads.iter().find(|one| Some(&one.name) == lead);
+        let all = view.apps.values().chain(view.jobs.values());
+        let all = all.flat_map(|seen| &seen.workloads);
+        let here = all.filter(|one| one.member == pass.own.member);
         let nics = agents.nics.get(&pass.own.name);
         self.observed.send_replace(Some(Observed {
             cluster: cluster.clone(),
@@ -172,6 +190,8 @@ impl NetworkLeases {
             has_hook: agents.guarded.contains_key(&pass.own.name),
             published: view.fleet.lease_members.get(member).cloned(),
             steps,
+            acting_boot: acting.and_then(|one| boot(one.member.as_ref()?)),
+            workloads: here.map(|one| one.name.clone()).collect(),
         }));
         address.filter(|_| is_used && self.with(|driver| driver.host.needs_lan_nic()))
     }

@@ -1,6 +1,7 @@
 //! Freezes a unit's workloads for a snapshot. The freeze is recorded first, so that another process can end it.
 
 use core::time::Duration;
+use std::collections::BTreeSet;
 
 use domain_fleet::data::{Freeze, Workloads};
 use domain_fleet::site::Site;
@@ -17,7 +18,7 @@ use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
 use crate::context::{Context, clock};
 use crate::error::Error;
-use crate::observe;
+use crate::{observe, store};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -112,6 +113,14 @@ pub(super) async fn take_over(
         record::update(context, unit, |record| record.unlock(holder)).await?;
     }
     Ok(())
+}
+
+/// Thaws those of `workloads` that a freeze lists, and leaves its lock. A holder that still runs discards its snapshot.
+pub async fn end_early(context: &Context, workloads: &BTreeSet<String>) -> Result<(), Error> {
+    let fleet = store::read_fleet(&context.cluster).await?;
+    set_all(context, &fleet.frozen_among(workloads), Action::Unfreeze)
+        .await
+        .map(drop)
 }
 
 /// Waits for the lock. Returns the workloads to thaw, which include those of a holder that has ended.

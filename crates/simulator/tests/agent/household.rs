@@ -6,6 +6,7 @@ mod slow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use domain_automation::maintenance::MemberWork;
 use domain_fleet::data::point::PointKind;
 use domain_fleet::unit::Unit;
 use domain_protection::network_lease::outlook::outlook;
@@ -209,6 +210,56 @@ fn the_units_of_a_dead_member_are_back_within_a_minute_and_armed_after_its_retur
         site.control.bring_back(&dead);
         household.until_armed(180 * u64::from(scale())).await;
         household.until_back(Duration::ZERO).await;
+    });
+}
+
+#[test]
+fn a_stack_is_thawed_within_seconds_if_the_acting_agent_dies_during_its_snapshot() {
+    play(async {
+        let Household { site, .. } = &Household::of(6).await;
+        let dead = site.acting().await.member;
+        site.disturb(|_, line| {
+            if line.starts_with("POST") && line.contains("/snapshots") {
+                Fate::Late(seconds(2))
+            } else {
+                Fate::Answered
+            }
+        });
+        let is_frozen = || {
+            let all = site.instances();
+            all.iter().any(|one| !one.runs && one.member != dead)
+        };
+        let began = Instant::now();
+        while !is_frozen() {
+            assert!(began.elapsed() < seconds(120), "no copy freezes a stack");
+            sleep(Duration::from_millis(200)).await;
+        }
+        site.control.power_off(&dead);
+        sleep(seconds(1)).await;
+        assert!(is_frozen());
+        // That member also led the database, and the election takes nine seconds.
+        sleep(seconds(12)).await;
+        assert!(!is_frozen());
+    });
+}
+
+#[test]
+fn the_preview_and_the_status_say_that_an_evacuation_suspends_all_automatic_failovers() {
+    play(async {
+        let Household { site, .. } = &Household::of(1).await;
+        let read = async || snapshot::read(&site.cluster).await.expect("a snapshot");
+        let before = read().await;
+        let view = before.view(&site.cluster.project);
+        let preview = MemberWork::Evacuation.describe(&view, &before.stored_volumes, "m3");
+        let line = "can't fail over automatically until the evacuation ends: app u00";
+        assert!(preview.concat().contains(line), "{preview:?}");
+
+        let evacuate = serde_json::json!({ "action": "evacuate" });
+        site.ask("POST /1.0/cluster/members/m3/state", evacuate)
+            .await;
+        sleep(seconds(130)).await;
+        site.expect_in_status("m3 is evacuated, so too few agents")
+            .await;
     });
 }
 

@@ -9,6 +9,7 @@ use sha2::{Digest as _, Sha256};
 use crate::data::point::PointKind;
 use crate::data::{DataRecord, Freeze, Workloads};
 use crate::observation::Status;
+use crate::store::Fleet;
 use crate::view::FleetView;
 use crate::volume_copy::{DATA_ID, StoredVolume, counter};
 
@@ -45,6 +46,16 @@ fn new_data_id(volumes: &[StoredVolume]) -> String {
         .iter()
         .map(|byte| format!("{byte:02x}"))
         .collect()
+}
+
+impl Fleet {
+    /// Returns those of `workloads` that a freeze lists.
+    pub fn frozen_among(&self, workloads: &BTreeSet<String>) -> Workloads {
+        let freezes = self.data.values().flat_map(|(_, record)| &record.freeze);
+        let apps = freezes.flat_map(|freeze| &freeze.workloads);
+        apps.map(|(app, names)| (app.clone(), names & workloads))
+            .collect()
+    }
 }
 
 impl DataRecord {

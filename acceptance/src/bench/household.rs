@@ -83,6 +83,13 @@ pub(super) fn run(context: &Context) -> Result<()> {
 /// Returns the processor time that Incus uses in a minute.
 fn rest(site: &Site, ntfy: &Ntfy, length: Duration) -> Result<Duration> {
     let observer = site.lab.observer();
+    // The part before may have held up the copies.
+    let settling_since = now();
+    site.eventually("each unit has a new copy", POLL, || {
+        let mut copies = site.copied_at(&observer)?.into_values();
+        ensure!(copies.all(|at| at > settling_since), "a copy is older");
+        Ok(())
+    })?;
     let daemons = plain::Daemons::of(&site.lab)?;
     let earlier = titles(ntfy)?.len();
     site.journal.note("The rest begins.");

@@ -3,6 +3,7 @@
 //!
 //! A pass never waits for a rollout, so one slow app delays neither the other apps nor the heartbeat.
 
+mod forwards;
 mod wait;
 
 use std::sync::Arc;
@@ -11,7 +12,6 @@ use std::time::Duration;
 use domain_automation::agent::delays::Pause;
 use domain_automation::agent::role::Role;
 use domain_automation::agent::{Agent, READ_TIMEOUT, SLOW_READ, UnreliableRead};
-use domain_fleet::observation::network::Network;
 use reconcile::agent;
 use reconcile::cluster::Cluster;
 use reconcile::observe::snapshot::{self, Snapshot};
@@ -28,6 +28,7 @@ use crate::log_times::LogTimes;
 use crate::network_lease::NetworkLeases;
 use crate::reporter::Reporter;
 use crate::tasks::Tasks;
+use forwards::Forwards;
 
 /// After an event, the agent waits this long, so that a burst of events triggers only one pass.
 const DEBOUNCE: Duration = Duration::from_millis(200);
@@ -65,7 +66,7 @@ struct Controller<'a> {
     /// The number of slow reads in a row.
     slow_reads: u32,
     /// The network forwards of the last pass. `None` if an event has reported a change since.
-    network: Option<Arc<Network>>,
+    forwards: Option<Forwards>,
 }
 
 /// Runs passes for ever.
@@ -95,7 +96,7 @@ pub(crate) async fn run(
         member: None,
         is_acting: false,
         slow_reads: 0,
-        network: None,
+        forwards: None,
         config,
     };
     let (mut failures, mut has_connected) = (0_u32, false);
@@ -119,7 +120,7 @@ pub(crate) async fn run(
                 } else if failures == 1 {
                     tracing::info!("waiting for Incus: {error}");
                 }
-                this.network = None;
+                this.forwards = None;
                 this.addresses.on_read_failure();
                 this.reporter.on_failure(&error.to_string());
                 // Build a new client, because the certificate or version of Incus may have changed.
@@ -141,9 +142,9 @@ impl Controller<'_> {
     /// Runs one pass. Returns the pause before the next one.
     async fn pass(&mut self) -> Result<Pause, Error> {
         let (cluster, read_start) = (&self.cluster, Instant::now());
-        let snapshot = tokio::select! {
+        let (snapshot, forwards) = tokio::select! {
             biased;
-            snapshot = self.read_snapshot() => snapshot?,
+            read = self.read_snapshot() => read?,
             () = self.until_read_timeout() => return Err(UnreliableRead::TimedOut.into()),
         };
         let took = read_start.elapsed();
@@ -170,7 +171,7 @@ impl Controller<'_> {
         self.firewall.update(cluster, &view, &pass);
         let outcomes = *self.tasks.outcomes.borrow();
         let refresh = self.reporter.update(cluster, &view, &pass, outcomes);
-        self.network = snapshot.network();
+        self.forwards = forwards;
         self.member.clone_from(&pass.own.member);
         self.prefix = format!("{}-", pass.app);
         let is_acting = matches!(pass.role, Role::Act(_));
@@ -208,11 +209,9 @@ impl Controller<'_> {
             }
         }
         self.tasks.clean_up(cluster, &pass.own).await;
-        Ok(Pause::after_pass(
-            took,
-            pass.wait.min(refresh),
-            self.slow_reads,
-        ))
+        let expiry = self.forwards.as_ref().and_then(Forwards::time_left);
+        let wait = pass.wait.min(refresh).min(expiry.unwrap_or(Duration::MAX));
+        Ok(Pause::after_pass(took, wait, self.slow_reads))
     }
 
     /// Completes when a read has timed out. Meanwhile, an agent that can read may claim the addresses of this one.
@@ -224,9 +223,7 @@ impl Controller<'_> {
         }
     }
 
-    /// Reads the fleet. A standby agent needs the network forwards only for its checks, and so reads them only after a
-    /// change, unless an app has a `service.address`.
-    async fn read_snapshot(&self) -> Result<Snapshot, Error> {
+    async fn read_snapshot(&self) -> Result<(Snapshot, Option<Forwards>), Error> {
         let snapshot = snapshot::read_basic(&self.cluster).await?;
         let fleet = &snapshot.fleet;
         let is_lead = fleet
@@ -234,9 +231,7 @@ impl Controller<'_> {
             .as_ref()
             .is_some_and(|lead| lead.instance == self.config.instance);
         let needs_current = is_lead || fleet.with_addresses().next().is_some();
-        Ok(match self.network.as_ref().filter(|_| !needs_current) {
-            Some(network) => snapshot.with_network(network, &self.cluster.project),
-            None => snapshot.with_forwards(&self.cluster).await?,
-        })
+        let last = self.forwards.as_ref();
+        Ok(Forwards::add(last, &self.cluster, snapshot, needs_current).await?)
     }
 }

@@ -40,7 +40,10 @@ impl Controller<'_> {
                     self.agent.finish(key, version, action, self.started_at.elapsed());
                     Some(if is_routine { CHECK_DELAY } else { DEBOUNCE })
                 }
-                () = self.addresses.lan.silence.notified() => Some(DEBOUNCE),
+                () = self.addresses.lan.silence.notified() => {
+                    self.forwards = None;
+                    Some(DEBOUNCE)
+                }
                 () = self.network_leases.changed.notified() => Some(DEBOUNCE),
                 () = sleep_until(until) => return,
             };
@@ -86,7 +89,7 @@ impl Controller<'_> {
             }
             AgentEvent::NetworkChanged => {
                 self.cluster.forget_networks();
-                self.network = None;
+                self.forwards = None;
                 true
             }
             // The agent app has the settings that every agent needs.
@@ -94,12 +97,12 @@ impl Controller<'_> {
                 is_concerned || self.prefix.strip_suffix('-') == Some(&app)
             }
             AgentEvent::Role | AgentEvent::Forward => {
-                self.network = None;
+                self.forwards = None;
                 true
             }
             AgentEvent::Gap => {
                 self.agent.stops.forget_crashes();
-                (self.cluster, self.network) = (self.config.cluster(), None);
+                (self.cluster, self.forwards) = (self.config.cluster(), None);
                 true
             }
         }

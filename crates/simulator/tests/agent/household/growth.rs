@@ -1,11 +1,14 @@
 //! Counts the requests of each operation on one unit, and the volumes that Incus shows for it, beside few and many others.
 
+use std::collections::BTreeMap;
+
 use domain_fleet::data::point::PointKind;
 use domain_fleet::unit::Unit;
 use domain_protection::duty::Duty;
 use domain_protection::moves::Request;
 use domain_spec::app::{AppSpec, AppType};
 use domain_spec::protection::Failover;
+use domain_spec::service::Service;
 use reconcile::moves;
 use reconcile::protection::{self, catalog, restore};
 use reconcile::recovery::{self, Answer};
@@ -170,5 +173,31 @@ fn a_rollout_lets_incus_search_the_users_of_no_other_stacks_bridge() {
         };
         let lines = site.requests().into_iter().map(|(_, line)| line);
         assert_eq!(Vec::from_iter(lines.filter(searches)), [""; 0]);
+    });
+}
+
+#[test]
+fn copies_make_the_agents_list_the_forwards_no_more_often() {
+    play(async {
+        let Household { site, .. } = &Household::of(12).await;
+        let mut spec = single("web", "m1", "v1");
+        spec.service = Some(Service {
+            ports: vec!["80".parse().expect("a port")],
+            drain: seconds(1),
+            address: None,
+        });
+        site.apply(&spec).await.expect("an app with a service");
+        sleep(seconds(120)).await;
+        site.requests();
+        sleep(seconds(120)).await;
+        let mut lists = BTreeMap::<_, usize>::new();
+        for request in site.requests() {
+            if request.1.contains("/forwards?") {
+                *lists.entry(request).or_default() += 1;
+            }
+        }
+        // An idle agent makes two passes a minute.
+        let most = lists.values().max().expect("a list");
+        assert!((3..=5).contains(most), "{lists:#?}");
     });
 }

@@ -29,7 +29,7 @@ const BOOT_ALLOWANCE: Duration = Duration::from_secs(30);
 
 pub(super) fn run(context: &Context) -> Result<()> {
     let settings = Settings::read(|name| std::env::var(name).ok())?;
-    let units = fleet::mixed(settings.units);
+    let units = fleet::mixed(settings.units, settings.copy_minutes);
     let containers = units.iter().flat_map(Unit::apps).count();
     println!(
         "household      {} units in {containers} containers",

@@ -33,7 +33,7 @@ const SIZES: [usize; 10] = [2, 2, 1, 1, 1, 1, 1, 1, 1, 1];
 const TIMEOUT: Duration = Duration::from_secs(600);
 
 fn boots(context: &Context) -> Result<()> {
-    let site = Site::up(context, "household-boot", fleet::units(SIZES), TIMEOUT)?;
+    let site = Site::up(context, "household-boot", fleet::units(SIZES, 1), TIMEOUT)?;
     site.run(&quick_agent(), || {
         let observer = site.lab.observer();
         let before = site.members(&observer)?;

@@ -19,6 +19,7 @@ pub(super) enum Part {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Settings {
     pub(super) units: usize,
+    pub(super) copy_minutes: usize,
     pub(super) rest: Duration,
     /// In the order in which they run. A part may occur several times.
     pub(super) parts: Vec<Part>,
@@ -46,6 +47,7 @@ impl Settings {
         let parts = text("HOUSEHOLD_PARTS", "rest boot failover");
         Ok(Settings {
             units: number("HOUSEHOLD_UNITS", "18", MOST_UNITS)?,
+            copy_minutes: number("HOUSEHOLD_COPY_MINUTES", "1", 15)?,
             rest: Duration::from_secs(60 * minutes as u64),
             parts: parts.split_whitespace().map(part).collect::<Result<_>>()?,
         })
@@ -64,6 +66,7 @@ mod tests {
     fn a_variable_replaces_only_its_own_default() {
         let expected = Settings {
             units: 18,
+            copy_minutes: 1,
             rest: Duration::from_secs(900),
             parts: vec![Part::Boot],
         };

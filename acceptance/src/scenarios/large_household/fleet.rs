@@ -8,8 +8,6 @@ pub(super) const IMAGE: (&str, &str) = ("logbook", "v1");
 /// The largest household. Its addresses end below those of the lab's servers.
 pub(crate) const MOST_UNITS: usize = 99;
 
-const STANDBY: &str = r#"standby = { every = "1m", failover = "auto" }"#;
-
 /// The name and the check of each app that a stack can have behind its first one.
 const BEHIND: [(&str, &str); 2] = [
     (
@@ -26,21 +24,24 @@ pub(crate) struct Unit {
     pub(crate) name: String,
     number: u8,
     containers: usize,
+    /// The interval of its standby copies.
+    copy_minutes: usize,
 }
 
 /// Returns a unit for each number of containers, from 1 to 3.
-pub(crate) fn units(sizes: impl IntoIterator<Item = usize>) -> Vec<Unit> {
+pub(crate) fn units(sizes: impl IntoIterator<Item = usize>, copy_minutes: usize) -> Vec<Unit> {
     let unit = |(containers, number)| Unit {
         name: format!("u{number:02}"),
         number,
         containers,
+        copy_minutes,
     };
     sizes.into_iter().zip(1..).map(unit).collect()
 }
 
 /// Returns `count` units. A third of them each has three containers, two, and one.
-pub(crate) fn mixed(count: usize) -> Vec<Unit> {
-    units((0..count).map(|index| 3 - index * 3 / count))
+pub(crate) fn mixed(count: usize, copy_minutes: usize) -> Vec<Unit> {
+    units((0..count).map(|index| 3 - index * 3 / count), copy_minutes)
 }
 
 pub(super) fn hcl(units: &[Unit], registry: &str) -> String {
@@ -71,7 +72,8 @@ impl Unit {
     }
 
     fn hcl(&self, image: &str) -> String {
-        let name = &self.name;
+        let (name, minutes) = (&self.name, self.copy_minutes);
+        let standby = format!(r#"standby = {{ every = "{minutes}m", failover = "auto" }}"#);
         let app = |app: &str, check: &str, more: &str| {
             format!(
                 r#"
@@ -93,13 +95,13 @@ resource "homelab_stack" "{name}" {{
   name       = "{name}"
   allow_stop = true
   depends_on = [homelab_app.agent]
-  {STANDBY}
+  {standby}
 }}
 "#
             );
             format!("stack = homelab_stack.{name}.name")
         } else {
-            format!("replicas = 1\n  placement = {{ allow_stop = true }}\n  {STANDBY}")
+            format!("replicas = 1\n  placement = {{ allow_stop = true }}\n  {standby}")
         };
         text.extend(self.behind().map(|(name, check)| app(&name, check, &place)));
 
@@ -129,7 +131,7 @@ mod tests {
 
     #[test]
     fn a_household_has_about_two_containers_for_each_unit() {
-        let containers = |count| mixed(count).iter().flat_map(Unit::apps).count();
+        let containers = |count| mixed(count, 1).iter().flat_map(Unit::apps).count();
         assert_eq!([3, 18, 40].map(containers), [6, 36, 81]);
     }
 }

@@ -194,8 +194,13 @@ impl Site {
 
     /// Waits until `status` says that all members are online, and that each unit would fail over.
     pub(crate) fn wait_until_armed(&self, observer: &Observer) -> Result<()> {
+        let mut pause = Duration::ZERO;
         self.eventually("each unit is armed", POLL, || {
-            let printed = self.ctl(observer, "status --json")?.output;
+            // `status` lists all volumes. Without the pause, it would take Incus away from the copies.
+            sleep(pause);
+            let run = self.ctl(observer, "status --json")?;
+            pause = run.took * 2;
+            let printed = run.output;
             // Warnings may follow the document.
             let document = serde_json::Deserializer::from_str(&printed)
                 .into_iter()

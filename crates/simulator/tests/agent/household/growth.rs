@@ -179,8 +179,9 @@ fn a_rollout_lets_incus_search_the_users_of_no_other_stacks_bridge() {
 #[test]
 fn copies_make_the_agents_list_the_forwards_no_more_often() {
     play(async {
-        let Household { site, .. } = &Household::of(12).await;
+        let Household { site, .. } = &Household::of(6).await;
         let mut spec = single("web", "m1", "v1");
+        spec.protection = Default::default();
         spec.service = Some(Service {
             ports: vec!["80".parse().expect("a port")],
             drain: seconds(1),

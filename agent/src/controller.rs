@@ -28,7 +28,7 @@ use crate::log_times::LogTimes;
 use crate::network_lease::NetworkLeases;
 use crate::reporter::Reporter;
 use crate::tasks::Tasks;
-use forwards::Forwards;
+use forwards::ForwardCache;
 
 /// After an event, the agent waits this long, so that a burst of events triggers only one pass.
 const DEBOUNCE: Duration = Duration::from_millis(200);
@@ -66,7 +66,7 @@ struct Controller<'a> {
     /// The number of slow reads in a row.
     slow_reads: u32,
     /// The network forwards of the last pass. `None` if an event has reported a change since.
-    forwards: Option<Forwards>,
+    forwards: Option<ForwardCache>,
 }
 
 /// Runs passes for ever.
@@ -209,7 +209,7 @@ impl Controller<'_> {
             }
         }
         self.tasks.clean_up(cluster, &pass.own).await;
-        let expiry = self.forwards.as_ref().and_then(Forwards::time_left);
+        let expiry = self.forwards.as_ref().and_then(ForwardCache::time_left);
         let wait = pass.wait.min(refresh).min(expiry.unwrap_or(Duration::MAX));
         Ok(Pause::after_pass(took, wait, self.slow_reads))
     }
@@ -223,7 +223,7 @@ impl Controller<'_> {
         }
     }
 
-    async fn read_snapshot(&self) -> Result<(Snapshot, Option<Forwards>), Error> {
+    async fn read_snapshot(&self) -> Result<(Snapshot, Option<ForwardCache>), Error> {
         let snapshot = snapshot::read_basic(&self.cluster).await?;
         let fleet = &snapshot.fleet;
         let is_lead = fleet
@@ -232,6 +232,6 @@ impl Controller<'_> {
             .is_some_and(|lead| lead.instance == self.config.instance);
         let needs_current = is_lead || fleet.with_addresses().next().is_some();
         let last = self.forwards.as_ref();
-        Ok(Forwards::add(last, &self.cluster, snapshot, needs_current).await?)
+        Ok(ForwardCache::add(last, &self.cluster, snapshot, needs_current).await?)
     }
 }

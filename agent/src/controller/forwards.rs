@@ -15,7 +15,7 @@ use reconcile::observe::snapshot::Snapshot;
 use tokio::time::Instant;
 
 #[derive(Clone)]
-pub(super) struct Forwards {
+pub(super) struct ForwardCache {
     network: Arc<Network>,
     /// `None` if only an event ends their use.
     expires_at: Option<Instant>,
@@ -23,7 +23,7 @@ pub(super) struct Forwards {
     fingerprint: u64,
 }
 
-impl Forwards {
+impl ForwardCache {
     /// Adds the forwards to `snapshot`, and returns them for the next pass. `last` is `None` after an event about them.
     ///
     /// An event can be late or lost. So an agent that acts or answers for an address also reads them when a member, an

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use tokio::sync::Mutex;
+use tokio::task::yield_now;
 use tokio::time::Instant;
 
 pub(crate) struct SingleFlight<T> {
@@ -57,6 +58,8 @@ impl<T> SingleFlight<T> {
         request: impl Future<Output = Result<T, E>>,
     ) -> Result<Arc<T>, E> {
         let sent_before = self.sent.load(Ordering::SeqCst);
+        // Callers that are ready now, such as the tasks of one pass, ask before the request is sent.
+        yield_now().await;
         let mut last = self.last.lock().await;
         if last.0 > sent_before {
             if let Some(response) = &last.1 {
@@ -93,7 +96,7 @@ mod tests {
     impl Server {
         async fn answer(&self) -> Result<u64, String> {
             let number = self.asked.fetch_add(1, Ordering::SeqCst) + 1;
-            tokio::task::yield_now().await;
+            yield_now().await;
             Ok(number)
         }
 
@@ -104,23 +107,31 @@ mod tests {
         }
     }
 
+    /// Reads after the first caller has sent its request.
+    async fn read_late(
+        flight: &SingleFlight<u64>,
+        request: impl Future<Output = Result<u64, String>>,
+    ) -> Result<u64, String> {
+        yield_now().await;
+        flight.read(request).await.map(|answer| *answer)
+    }
+
+    #[tokio::test]
+    async fn callers_that_ask_together_share_one_read() {
+        let (flight, server) = (SingleFlight::default(), Server::default());
+        let answers = join_all((0..10).map(|_| flight.read(server.answer()))).await;
+        assert_eq!(answers, vec![Ok(Arc::new(1)); 10]);
+    }
+
     #[tokio::test]
     async fn callers_during_a_read_share_the_next_read() {
         let (flight, server) = (SingleFlight::default(), Server::default());
-        let reads = (0..10).map(|_| flight.read(server.answer()));
-        let answers = join_all(reads)
-            .await
-            .into_iter()
-            .map(|one| one.map(|answer| *answer));
-        let mut expected = vec![Ok(2); 10];
-        expected[0] = Ok(1);
-        // All ten callers arrived before the first request ended, so at most two requests were needed.
-        assert!(server.asked.load(Ordering::SeqCst) <= 2);
-        let answers: Vec<_> = answers.collect();
-        assert!(
-            answers == expected || answers == vec![Ok(1); 10],
-            "{answers:?}"
+        let (first, others) = tokio::join!(
+            biased;
+            flight.read(server.answer()),
+            join_all((0..9).map(|_| read_late(&flight, server.answer()))),
         );
+        assert_eq!((first, others), (Ok(Arc::new(1)), vec![Ok(2); 9]));
     }
 
     #[tokio::test]
@@ -152,13 +163,12 @@ mod tests {
     #[tokio::test]
     async fn a_failure_reaches_only_its_own_caller() {
         let (flight, server) = (SingleFlight::default(), Server::default());
-        let (first, second, third) = tokio::join!(
-            flight.read(server.answer()),
+        let (first, second) = tokio::join!(
+            biased;
             flight.read(server.refusal()),
             flight.read(server.answer()),
         );
-        assert!(first.is_ok() && third.is_ok());
-        assert_eq!(second, Err("2".to_owned()));
+        assert_eq!((first, second), (Err("1".to_owned()), Ok(Arc::new(2))));
     }
 
     #[tokio::test]
@@ -168,7 +178,7 @@ mod tests {
         tokio::select! {
             biased;
             _ = flight.read(never) => panic!("it has no answer"),
-            () = tokio::task::yield_now() => {}
+            () = async { yield_now().await; yield_now().await } => {}
         }
         assert_eq!(
             flight.read(server.answer()).await.map(|answer| *answer),

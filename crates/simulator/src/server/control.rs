@@ -153,6 +153,11 @@ impl Control {
         self.0.state().forwards.iter().map(Forward::shown).collect()
     }
 
+    /// Deletes all network forwards. No event is sent.
+    pub fn lose_forwards(&self) {
+        self.0.state().forwards.clear();
+    }
+
     /// Returns the custom volumes of all pools and members, as Incus lists them.
     pub fn volumes(&self) -> Value {
         let state = self.0.state();

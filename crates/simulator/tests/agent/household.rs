@@ -1,5 +1,6 @@
 //! Tests of a whole household, on an Incus whose requests cost what they cost in a lab. `make sim` plays twice the size.
 
+mod forwards;
 mod growth;
 mod slow;
 

@@ -22,10 +22,10 @@ use super::schedule::TaskKey;
 
 const STARTS_PER_MEMBER: usize = 4;
 
-const BACKGROUND_TASKS: usize = 2;
+const BACKGROUND_TASKS: usize = 4;
 
 /// A background task that runs for longer mostly transfers data, and no longer counts as one of [`BACKGROUND_TASKS`].
-/// Otherwise two first copies of large volumes would hold up all others for hours.
+/// Otherwise a few first copies of large volumes would hold up all others for hours.
 const SHORT_TASK: Duration = Duration::from_secs(30);
 
 /// The limit for the background tasks, for the runs of jobs, and for the hosts files. Urgent tasks have none.

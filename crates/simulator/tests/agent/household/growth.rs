@@ -1,14 +1,12 @@
 //! Counts the requests of each operation on one unit, and the volumes that Incus shows for it, beside few and many others.
 
-use std::collections::BTreeMap;
-
 use domain_fleet::data::point::PointKind;
 use domain_fleet::unit::Unit;
 use domain_protection::duty::Duty;
 use domain_protection::moves::Request;
 use domain_spec::app::{AppSpec, AppType};
 use domain_spec::protection::Failover;
-use domain_spec::service::Service;
+use futures_util::future::try_join_all;
 use reconcile::moves;
 use reconcile::protection::{self, catalog, restore};
 use reconcile::recovery::{self, Answer};
@@ -48,6 +46,10 @@ async fn counts(units: u32) -> [(&'static str, (usize, usize)); 4] {
             .await
             .expect("a copy")
     };
+    // From then on, each copy also deletes an old snapshot.
+    for _ in 0..3 {
+        copy().await;
+    }
     let copied = count(site, copy()).await;
     spec.workload
         .config
@@ -177,28 +179,24 @@ fn a_rollout_lets_incus_search_the_users_of_no_other_stacks_bridge() {
 }
 
 #[test]
-fn copies_make_the_agents_list_the_forwards_no_more_often() {
+fn a_copy_lists_the_fleet_and_the_instances_once() {
     play(async {
-        let Household { site, .. } = &Household::of(6).await;
-        let mut spec = single("web", "m1", "v1");
-        spec.protection = Default::default();
-        spec.service = Some(Service {
-            ports: vec!["80".parse().expect("a port")],
-            drain: seconds(1),
-            address: None,
-        });
-        site.apply(&spec).await.expect("an app with a service");
-        sleep(seconds(120)).await;
-        site.requests();
-        sleep(seconds(120)).await;
-        let mut lists = BTreeMap::<_, usize>::new();
-        for request in site.requests() {
-            if request.1.contains("/forwards?") {
-                *lists.entry(request).or_default() += 1;
-            }
+        let Household { site, units, .. } = &Household::of(2).await;
+        sleep(seconds(200)).await;
+        for agent in site.instances_of("agent") {
+            site.power(&agent.name, "freeze").await;
         }
-        // An idle agent makes two passes a minute.
-        let most = lists.values().max().expect("a list");
-        assert!((3..=5).contains(most), "{lists:#?}");
+        sleep(seconds(5)).await;
+        let person = site.person();
+        let copy = async |unit| protection::run(&person, unit, &Duty::Copy).await;
+        copy(&units[0]).await.expect("a copy");
+        site.requests();
+        // Copies that begin together share these lists.
+        try_join_all(units.iter().map(copy)).await.expect("copies");
+        let lines = Vec::from_iter(site.requests().into_iter().map(|(_, line)| line));
+        for list in ["GET /1.0/profiles?", "GET /1.0/instances?"] {
+            let is_list = |line: &&String| line.starts_with(list) && line.contains("recursion=1");
+            assert_eq!(lines.iter().filter(is_list).count(), 1, "{list} {lines:#?}");
+        }
     });
 }

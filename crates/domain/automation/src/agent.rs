@@ -243,7 +243,7 @@ impl Agent {
                 Some(record) => self.shutdown_orders(view, record),
                 None => self.orders(view, &limits),
             };
-            self.admit(view, &mut orders, uptime);
+            self.admit(view, &mut orders, took, uptime);
             expired = self.expired(view);
             // The lists of a slow read show different moments. A new fence would seem to have outlasted its outage.
             expired.retain(|_| !self.is_slow);

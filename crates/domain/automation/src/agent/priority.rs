@@ -5,7 +5,7 @@
 //! | a failover, a move, a thaw, the repair of an app that is down, hosts files, records | at once |
 //! | a start after a boot | while its member has fewer than [`STARTS_PER_MEMBER`] |
 //! | another repair | when no app waits for a failover, or for its start after a boot |
-//! | a copy, a backup, a restore test, an update | when no app waits at all, [`BACKGROUND_TASKS`] at a time |
+//! | a copy, a backup, a restore test, an update | when no app waits at all, a few at a time: see [`Background`] |
 //!
 //! A task that has begun is never interrupted for another one.
 
@@ -16,17 +16,35 @@ use domain_fleet::moves::Phase;
 use domain_fleet::view::FleetView;
 use domain_protection::duty::{self, Duty};
 
-use super::Agent;
 use super::order::{Order, Task};
 use super::schedule::TaskKey;
+use super::{Agent, SLOW_READ};
 
 const STARTS_PER_MEMBER: usize = 4;
 
-const BACKGROUND_TASKS: usize = 4;
+/// How much background work Incus gets. A busy Incus gets less, because more would only make all work slower.
+struct Background {
+    tasks: usize,
+    /// A task that runs for longer mostly transfers data, and no longer counts. Otherwise a few first copies of large
+    /// volumes would hold up all others for hours.
+    short_task: Duration,
+}
 
-/// A background task that runs for longer mostly transfers data, and no longer counts as one of [`BACKGROUND_TASKS`].
-/// Otherwise a few first copies of large volumes would hold up all others for hours.
-const SHORT_TASK: Duration = Duration::from_secs(30);
+impl Background {
+    /// `read_time` is the duration of the pass's read.
+    fn after(read_time: Duration) -> Self {
+        Self {
+            tasks: match read_time {
+                time if time < BUSY_READ => 4,
+                time if time < SLOW_READ => 2,
+                _ => 1,
+            },
+            short_task: read_time.max(BUSY_READ) * 30,
+        }
+    }
+}
+
+const BUSY_READ: Duration = Duration::from_secs(1);
 
 /// The limit for the background tasks, for the runs of jobs, and for the hosts files. Urgent tasks have none.
 const MAX_TASKS: usize = 16;
@@ -98,8 +116,10 @@ impl Agent {
         &mut self,
         view: &FleetView<'_>,
         orders: &mut BTreeMap<TaskKey, Order>,
+        read_time: Duration,
         uptime: Duration,
     ) {
+        let Background { tasks, short_task } = Background::after(read_time);
         let downtimes = orders.iter().map(|(key, order)| self.downtime(key, order));
         let downtime = downtimes.max().unwrap_or_default();
         let new = orders
@@ -126,10 +146,8 @@ impl Agent {
                 Class::Background => {
                     let begins = self.running.begins_of(&class);
                     let short =
-                        begins.filter(|began| !self.timers.uptime_reached(*began + SHORT_TASK));
-                    short.count() < BACKGROUND_TASKS
-                        && downtime == Downtime::None
-                        && running < MAX_TASKS
+                        begins.filter(|began| !self.timers.uptime_reached(*began + short_task));
+                    short.count() < tasks && downtime == Downtime::None && running < MAX_TASKS
                 }
             };
             if may_begin {

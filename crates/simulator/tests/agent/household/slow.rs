@@ -101,3 +101,28 @@ fn a_new_unit_gets_its_first_copy_although_the_others_are_always_late() {
         assert!(record.is_some_and(|record| record.newest(PointKind::Copy).next().is_some()));
     });
 }
+
+#[test]
+fn copies_do_not_pile_up_while_incus_is_slow() {
+    play(async {
+        let Household { site, .. } = &Household::of(8).await;
+        site.disturb(|_, line| {
+            if line.starts_with(LISTS) {
+                Fate::Late(seconds(6))
+            } else if line.starts_with("GET /1.0/storage-pools/local/resources") {
+                Fate::Late(seconds(25))
+            } else {
+                Fate::Answered
+            }
+        });
+        sleep(seconds(200)).await;
+        let mut most = 0;
+        for _ in 0..20 {
+            sleep(seconds(10)).await;
+            let fleet = site.fleet().await;
+            let states = fleet.data.values().flat_map(|(_, record)| &record.standby);
+            most = most.max(states.filter(|state| state.is_refreshing).count());
+        }
+        assert_eq!(most, 1);
+    });
+}

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use domain_fleet::data::point::PointKind;
-use domain_fleet::data::snapshot::prefix;
 use domain_fleet::data::upgrade::KEPT_UPGRADES;
 use domain_fleet::store::sync::PendingState;
 use domain_fleet::store::{AppRecord, Fleet};
@@ -30,19 +29,6 @@ pub fn is_inherited(fleet: &Fleet, unit: &Unit, snapshot: &str) -> bool {
                 .flat_map(|record| record.newest(PointKind::Upgrade));
             own.filter(|later| later.at > point.at).count() < KEPT_UPGRADES
         })
-}
-
-/// Whether [`is_inherited`] needs the records of the other units for one of `snapshots`.
-pub fn may_inherit<'a>(
-    fleet: &Fleet,
-    unit: &Unit,
-    mut snapshots: impl Iterator<Item = &'a String>,
-) -> bool {
-    let record = fleet.data_of(unit);
-    snapshots.any(|name| {
-        name.starts_with(prefix(PointKind::Upgrade))
-            && record.is_some_and(|record| record.is_obsolete(name))
-    })
 }
 
 /// Whether an apply must take a snapshot before it publishes `spec`.

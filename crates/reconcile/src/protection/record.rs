@@ -55,8 +55,7 @@ pub(super) async fn attempt(
     activity: Activity,
     work: BoxFuture<'_, Result<(), Error>>,
 ) -> Result<(), Error> {
-    // The caller has read the fleet to decide on this work.
-    let fleet = retry_transient(|| store::known_fleet(&context.cluster)).await?;
+    let fleet = retry_transient(|| store::read_fleet(&context.cluster)).await?;
     let has_failed = fleet
         .data_of(unit)
         .is_some_and(|record| record.failures.contains_key(&activity));

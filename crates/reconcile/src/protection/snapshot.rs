@@ -1,7 +1,5 @@
 //! Takes a snapshot of all volumes of a unit at one moment, and deletes the snapshots that are no longer needed.
 
-use std::sync::Arc;
-
 use domain_fleet::data::DataRecord;
 use domain_fleet::data::point::{Point, PointKind};
 use domain_fleet::site::Site;
@@ -172,10 +170,7 @@ pub(super) async fn prune(
         (0..volumes.len()).map(|index| volume_copy::snapshots(cluster, location(&volumes[index]))),
     )
     .await?;
-    let mut fleet = Arc::new(store::read_data(cluster, unit).await?);
-    if upgrade::may_inherit(&fleet, unit, lists.iter().flatten()) {
-        fleet = store::read_fleet(cluster).await?;
-    }
+    let fleet = store::read_fleet(cluster).await?;
     let Some(record) = fleet
         .data_of(unit)
         .filter(|record| !record.pending.contains_key(&PointKind::Copy))

@@ -34,11 +34,7 @@ impl Background {
     /// `read_time` is the duration of the pass's read.
     fn after(read_time: Duration) -> Self {
         Self {
-            tasks: match read_time {
-                time if time < BUSY_READ => 4,
-                time if time < SLOW_READ => 2,
-                _ => 1,
-            },
+            tasks: if read_time < SLOW_READ { 2 } else { 1 },
             short_task: read_time.max(BUSY_READ) * 30,
         }
     }

@@ -4,9 +4,8 @@ use core::time::Duration;
 
 use domain_spec::value::moment::Moment;
 
-/// Copies begin at multiples of this time. Those that begin together share one pass and their first reads, and those that
-/// are further apart don't compete.
-const TICK: Duration = Duration::from_secs(5);
+/// Copies that are further apart don't compete.
+const MAX_GAP: Duration = Duration::from_secs(5);
 
 /// The part of the time that the gaps fill. The rest lets the copies catch up.
 const FILL: f64 = 0.8;
@@ -17,17 +16,16 @@ pub(super) fn begins(copies: &[(Moment, Duration)]) -> Vec<Moment> {
         .iter()
         .map(|(_, every)| every.as_secs_f64().recip())
         .sum();
-    let gap = Duration::try_from_secs_f64(FILL / per_second).map_or(TICK, |gap| gap.min(TICK));
-    let tick_of = |at: Moment| Moment(at.0 - at.0.rem_euclid(Moment(0).plus(TICK).0));
+    let gap =
+        Duration::try_from_secs_f64(FILL / per_second).map_or(MAX_GAP, |gap| gap.min(MAX_GAP));
     let before = |at: Moment, time: Duration| Moment(at.0.saturating_sub(Moment(0).plus(time).0));
     let mut order = Vec::from_iter(0..copies.len());
     order.sort_by_key(|index| copies[*index].0);
     let (mut begins, mut next) = (vec![Moment(0); copies.len()], Moment(i64::MAX));
     for index in order.into_iter().rev() {
         let (due, every) = copies[index];
-        let earliest = before(due, every / 2);
-        next = before(next, gap).clamp(earliest, due);
-        begins[index] = tick_of(next).max(earliest);
+        next = before(next, gap).clamp(before(due, every / 2), due);
+        begins[index] = next;
     }
     begins
 }
@@ -49,12 +47,7 @@ mod tests {
     #[test]
     fn copies_that_are_due_together_begin_early_and_apart() {
         assert_eq!(seconds(&[(100, MINUTE); 3]), [90, 95, 100]);
-    }
-
-    #[test]
-    fn copies_of_a_large_fleet_begin_in_small_groups() {
-        let begins = seconds(&[(100, MINUTE); 24]);
-        assert_eq!(begins[18..], [90, 90, 90, 95, 95, 100]);
+        assert_eq!(seconds(&[(100, MINUTE); 24])[20..], [94, 96, 98, 100]);
     }
 
     #[test]

@@ -6,7 +6,6 @@ use domain_protection::duty::Duty;
 use domain_protection::moves::Request;
 use domain_spec::app::{AppSpec, AppType};
 use domain_spec::protection::Failover;
-use futures_util::future::try_join_all;
 use reconcile::moves;
 use reconcile::protection::{self, catalog, restore};
 use reconcile::recovery::{self, Answer};
@@ -175,28 +174,5 @@ fn a_rollout_lets_incus_search_the_users_of_no_other_stacks_bridge() {
         };
         let lines = site.requests().into_iter().map(|(_, line)| line);
         assert_eq!(Vec::from_iter(lines.filter(searches)), [""; 0]);
-    });
-}
-
-#[test]
-fn a_copy_lists_the_fleet_and_the_instances_once() {
-    play(async {
-        let Household { site, units, .. } = &Household::of(2).await;
-        sleep(seconds(200)).await;
-        for agent in site.instances_of("agent") {
-            site.power(&agent.name, "freeze").await;
-        }
-        sleep(seconds(5)).await;
-        let person = site.person();
-        let copy = async |unit| protection::run(&person, unit, &Duty::Copy).await;
-        copy(&units[0]).await.expect("a copy");
-        site.requests();
-        // Copies that begin together share these lists.
-        try_join_all(units.iter().map(copy)).await.expect("copies");
-        let lines = Vec::from_iter(site.requests().into_iter().map(|(_, line)| line));
-        for list in ["GET /1.0/profiles?", "GET /1.0/instances?"] {
-            let is_list = |line: &&String| line.starts_with(list) && line.contains("recursion=1");
-            assert_eq!(lines.iter().filter(is_list).count(), 1, "{list} {lines:#?}");
-        }
     });
 }

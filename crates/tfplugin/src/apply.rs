@@ -3,7 +3,7 @@
 //! done, and leaving unknown values after apply.
 
 use crate::debug::debug_without_private;
-use crate::plan_rules::{keep_spelling, null_write_only};
+use crate::plan_rules::{keep_spelling, null_write_only, planned_config};
 use crate::{
     Applied, Call, CreateRequest, DeleteRequest, Diagnostic, Diagnostics, ImportRequest, Imported,
     Moved, Path, ReadRequest, ReadState, Resource, Schema, Type, UpdateRequest, Value,
@@ -43,6 +43,7 @@ pub(crate) async fn apply(
     if planned.is_null() {
         return delete(resource, prior, private, call).await;
     }
+    let config = planned_config(&schema.attributes, &config, &planned);
     let (before, noted) = (prior.clone(), private.clone());
     let applied = if prior.is_null() {
         let planned = planned.clone();

@@ -273,3 +273,76 @@ async fn an_import_has_a_state_or_an_error() {
     let refused = take_over(thing("a", "1m"), failure()).await;
     assert!(refused.state.is_null() && refused.diagnostics.has_errors());
 }
+
+/// A resource whose update returns its configuration as the private state.
+struct EchoResource;
+
+#[async_trait]
+impl Resource for EchoResource {
+    fn schema(&self) -> Schema {
+        let login = [
+            Attribute::string("user").optional(),
+            Attribute::string("password").optional().write_only(),
+            Attribute::string("id").computed(),
+        ];
+        Schema::new(0, "Anything.").attributes([
+            Attribute::number("replicas").optional(),
+            Attribute::map("environment", Type::String).optional(),
+            Attribute::nested_map("logins", login).optional(),
+        ])
+    }
+
+    async fn create(&self, request: CreateRequest, _: &Call) -> Applied {
+        Applied::new(request.planned)
+    }
+
+    async fn read(&self, request: ReadRequest, _: &Call) -> ReadState {
+        ReadState {
+            state: request.current,
+            private: request.private,
+            diagnostics: Diagnostics::new(),
+        }
+    }
+
+    async fn update(&self, request: UpdateRequest, _: &Call) -> Applied {
+        Applied::new(request.planned).private(format!("{:?}", request.config).into_bytes())
+    }
+
+    async fn delete(&self, _: DeleteRequest, _: &Call) -> Applied {
+        Applied::new(Value::Null)
+    }
+}
+
+#[tokio::test]
+async fn an_update_gets_no_ignored_change_and_all_write_only_values() {
+    let schema = EchoResource.schema();
+    let object = |json: serde_json::Value| {
+        Value::from_json(&json, &schema.object_type()).expect("a value of the schema")
+    };
+    let planned = object(serde_json::json!({
+        "replicas": 2,
+        "environment": { "MODE": "kept", "TZ": "CET" },
+        "logins": { "a": { "user": "kept", "id": "1" }, "b": { "user": "kept", "id": "2" } },
+    }));
+    let config = object(serde_json::json!({
+        "replicas": 1,
+        "environment": { "MODE": "ignored", "TZ": "CET" },
+        "logins": { "a": { "user": "ignored", "password": "s3cret" }, "c": { "user": "ignored" } },
+    }));
+    let expected = object(serde_json::json!({
+        "replicas": 2,
+        "environment": { "MODE": "kept", "TZ": "CET" },
+        "logins": { "a": { "user": "kept", "password": "s3cret" }, "b": { "user": "kept" } },
+    }));
+    let request = ApplyRequest {
+        config,
+        prior: planned.clone(),
+        planned,
+        private: Vec::new(),
+    };
+    let applied = apply(&EchoResource, &schema, request, &Call::default()).await;
+    assert_eq!(
+        String::from_utf8_lossy(&applied.private),
+        format!("{expected:?}")
+    );
+}

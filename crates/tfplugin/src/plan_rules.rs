@@ -60,6 +60,32 @@ fn fill_defaults(attributes: &[Attribute], config: &Value, planned: &mut Members
     }
 }
 
+/// Returns the configuration that `planned` was made from. OpenTofu applies `ignore_changes` only to the configuration
+/// that it sends for the plan, so only the values that no plan has come from `config`.
+pub(crate) fn planned_config(attributes: &[Attribute], config: &Value, planned: &Value) -> Value {
+    let member = |attribute: &Attribute| {
+        let (configured, planned) = (config.attr(&attribute.name), planned.attr(&attribute.name));
+        let is_configurable = attribute.required || attribute.optional;
+        let value = match &attribute.kind {
+            _ if attribute.write_only || !is_configurable => configured.clone(),
+            Kind::Nested(nesting, _) if *nesting != Nesting::Set && !planned.is_unknown() => {
+                let mut value = planned.clone();
+                for_each_object(attribute, &mut value, |nested, at, members| {
+                    let object = planned_config(nested, at.find(configured), at.find(planned));
+                    if let Value::Object(merged) = object {
+                        *members = merged;
+                    }
+                });
+                value
+            }
+            _ if planned.is_wholly_known() => planned.clone(),
+            _ => configured.clone(),
+        };
+        (attribute.name.clone(), value)
+    };
+    Value::Object(attributes.iter().map(member).collect())
+}
+
 /// Sets all write-only attributes to null, because they must never be in a plan or a state.
 pub(crate) fn null_write_only(attributes: &[Attribute], value: &mut Value) {
     let (Value::Object(members) | Value::Map(members)) = value else {

@@ -94,7 +94,7 @@ pub trait Resource: Send + Sync + 'static {
 /// The input of [`Resource::create`].
 #[derive(Clone)]
 pub struct CreateRequest {
-    /// The fully known configuration, including write-only values.
+    /// The fully known configuration as it was planned, with its defaults, `ignore_changes` and write-only values.
     pub config: Value,
     /// The planned state. `create` must return each of its known values unchanged.
     pub planned: Value,
@@ -105,7 +105,7 @@ pub struct CreateRequest {
 /// The input of [`Resource::update`].
 #[derive(Clone)]
 pub struct UpdateRequest {
-    /// The fully known configuration, including write-only values.
+    /// The fully known configuration as it was planned, with its defaults, `ignore_changes` and write-only values.
     pub config: Value,
     /// The prior state.
     pub prior: Value,

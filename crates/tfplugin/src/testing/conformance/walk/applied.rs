@@ -1,13 +1,22 @@
 //! The lifecycle steps of a conformance case that have side effects: create, update, replace, import and destroy.
 
 use super::{Reached, Stop, errors, unless_refused};
-use crate::Value;
 use crate::testing::conformance::Rule;
 use crate::testing::conformance::calls::{Object, Plan, ResourceClient};
 use crate::testing::conformance::case::{Case, filled};
 use crate::testing::conformance::compatible::compatible;
 use crate::testing::conformance::finding::{Finding, short};
 use crate::testing::proposed_new_state;
+use crate::{Attribute, Kind, Value};
+
+/// Whether a plan has all that the configuration says about this attribute.
+fn is_wholly_planned(attribute: &Attribute) -> bool {
+    let is_left_out = attribute.write_only || attribute.optional && attribute.computed;
+    match &attribute.kind {
+        Kind::Plain(_) => !is_left_out,
+        Kind::Nested(_, nested) => !is_left_out && nested.iter().all(is_wholly_planned),
+    }
+}
 
 impl ResourceClient {
     /// Runs a case through the whole lifecycle of a real object.
@@ -63,7 +72,14 @@ impl ResourceClient {
             reached.replaced = true;
             made
         } else {
-            let updated = self.update(config, &planned, &object).await?;
+            // With `ignore_changes`, the apply gets another configuration than the plan.
+            let mut written = config.clone();
+            let attributes = self.schema.attributes.iter();
+            for attribute in attributes.filter(|one| is_wholly_planned(one)) {
+                let name = &attribute.name;
+                written.set_attr(name, case.first.attr(name).clone());
+            }
+            let updated = self.update((config, &written), &planned, &object).await?;
             reached.updated = true;
             updated
         };
@@ -118,12 +134,12 @@ impl ResourceClient {
 
     async fn update(
         &self,
-        config: &Value,
+        (config, written): (&Value, &Value),
         planned: &Plan,
         object: &Object,
     ) -> Result<Object, Stop> {
         let step = "updating";
-        let applied = self.apply(config, &planned.object, object).await;
+        let applied = self.apply(written, &planned.object, object).await;
         let (updated, said) = applied.map_err(|one| one.after(step))?;
         if said.has_errors() {
             let proposed = proposed_new_state(&self.schema, &updated.state, config);

@@ -1,5 +1,5 @@
 //! Runs the schema's validators on a configuration, before the resource's own validation. OpenTofu has already checked
-//! types and required attributes. Unknown values are skipped, because OpenTofu validates again once they are known.
+//! the types, and that required attributes are written. Unknown values are skipped, because OpenTofu validates again once they are known.
 
 use crate::{Attribute, Diagnostic, Diagnostics, Kind, Path, Schema, Value};
 
@@ -71,10 +71,15 @@ fn validate_attributes(
 ) {
     for attribute in attributes {
         let value = config.attr(&attribute.name);
+        let path = path.clone().attr(&attribute.name);
+        if attribute.required && value.is_null() && !config.is_null() {
+            let error = Diagnostic::error(format!("The argument \"{path}\" is required"));
+            diagnostics.push(error.detail("Its value is null. Give it one.").at(path));
+            continue;
+        }
         if value.is_null() || value.is_unknown() {
             continue;
         }
-        let path = path.clone().attr(&attribute.name);
         if let Some(Err(diagnostic)) = attribute.validator.map(|judge| judge(value)) {
             diagnostics.push(diagnostic.at(path.clone()));
         }
@@ -127,6 +132,31 @@ fn validate_nested(
 mod tests {
     use super::*;
     use crate::{Type, timeouts_attribute, validate_duration};
+
+    #[test]
+    fn null_for_a_required_attribute_is_refused_at_every_depth() {
+        let required = |name: &str| Attribute::string(name).required();
+        let schema = Schema::new(0, "A schema.").attributes([
+            required("name"),
+            required("later"),
+            Attribute::nested_map("volumes", [required("path")]).optional(),
+            Attribute::single("unset", [required("port")]).optional(),
+        ]);
+        let volumes = [
+            ("data".to_owned(), Value::object([("path", Value::Null)])),
+            ("unset".to_owned(), Value::Null),
+        ];
+        let config = Value::object([
+            ("later", Value::Unknown),
+            ("volumes", Value::Map(volumes.into())),
+        ]);
+        let said = validate(&schema, &config);
+        let places = said.iter().filter_map(|one| one.path.as_ref());
+        assert_eq!(
+            Vec::from_iter(places.map(Path::to_string)),
+            ["name", r#"volumes["data"].path"#]
+        );
+    }
 
     #[test]
     fn validates_every_known_value_and_reports_its_path() {

@@ -81,7 +81,7 @@ impl App {
         read
     }
 
-    /// Refreshes the computed attributes from the snapshot. Configured attributes stay unchanged.
+    /// Refreshes the attributes from the snapshot. Configured ones change only if another state has applied other values.
     ///
     /// If the endpoints may belong to several clusters, a missing app is reported as an error instead of as deleted.
     pub(super) fn observe(
@@ -137,6 +137,12 @@ impl App {
         };
         if entry.created.is_none() && entry.deleted.is_none() {
             read.diagnostics.push(diagnose::unfinished(name));
+        }
+        if let Some(applied) = &entry.applied
+            && applied.revision == entry.revision
+            && record.pending().is_none()
+        {
+            state::follow_declaration(&mut read.state, &applied.declaration.parse());
         }
         let before = read.state.attr("workloads").clone();
         let workloads = state::workloads(&observation, &looked_up.addresses, &before);

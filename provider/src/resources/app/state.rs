@@ -1,5 +1,5 @@
-//! Builds the computed attributes of `homelab_app` from an observation. Configured attributes never come from the
-//! server, so values that Incus adds or rewrites can't show up as a change.
+//! Builds the computed attributes of `homelab_app` from an observation. Configured attributes never come from an
+//! instance, so values that Incus adds or rewrites can't show up as a change.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,9 @@ use serde_json::Value as Json;
 use tfplugin::{Attribute, Number, Schema, Value};
 
 use super::schema::schema;
+use super::{defaults, model};
 use crate::given::attributes_json;
+use crate::strict::consent;
 
 /// The attributes of an element of `workloads`.
 pub(super) const WORKLOAD_ATTRIBUTES: [&str; 6] = [
@@ -28,7 +30,7 @@ pub(super) fn declaration(object: &Value) -> Json {
     let schema = schema();
     let names: Vec<&str> = declared(&schema)
         .map(|attribute| attribute.name.as_str())
-        .filter(|name| !object.attr(name).is_null() && *name != crate::strict::consent::ATTRIBUTE)
+        .filter(|name| !object.attr(name).is_null() && *name != consent::ATTRIBUTE)
         .collect();
     attributes_json(&schema, object, &names)
 }
@@ -51,6 +53,24 @@ pub(super) fn from_declaration(schema: &Schema, kept: &Json) -> Value {
         }
     }
     object
+}
+
+/// Takes over the `stored` declaration if it describes another app than `state`. Someone has then applied with another
+/// copy of the state, and the plan must show what it would undo.
+pub(super) fn follow_declaration(state: &mut Value, stored: &Json) {
+    /// A change of only these is not stored in the fleet project.
+    const LOCAL: [&str; 4] = ["on_destroy", "timeouts", "wait", consent::ATTRIBUTE];
+    if declaration(state) == *stored {
+        return;
+    }
+    let schema = schema();
+    let stored = defaults::fill(&from_declaration(&schema, stored), state);
+    let specs = [&*state, &stored].map(|object| model::declared(object).spec());
+    if matches!(specs, [Ok(own), Ok(other)] if !own.declares_same(&other)) {
+        for attribute in declared(&schema).filter(|one| !LOCAL.contains(&one.name.as_str())) {
+            state.set_attr(&attribute.name, stored.attr(&attribute.name).clone());
+        }
+    }
 }
 
 fn empty(schema: &Schema) -> Value {
@@ -168,4 +188,30 @@ pub(super) fn last_error(work: &RolloutRecord) -> Value {
         )
     });
     Value::from(failure)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn app(environment: &Json, timeout: &str) -> Json {
+        json!({
+            "name": "web",
+            "type": "generic-stateless",
+            "replicas": "1",
+            "image": { "reference": "nginx:1" },
+            "workload": { "environment": environment },
+            "timeouts": { "update": timeout },
+        })
+    }
+
+    #[test]
+    fn an_older_state_gets_the_settings_of_a_later_apply_but_keeps_its_timeouts() {
+        let (before, hotfix) = (json!({}), json!({ "HOTFIX": "on" }));
+        let mut state = from_declaration(&schema(), &app(&before, "5m"));
+        follow_declaration(&mut state, &app(&hotfix, "1m"));
+        assert_eq!(state, from_declaration(&schema(), &app(&hotfix, "5m")));
+    }
 }

@@ -175,10 +175,13 @@ pub fn all() -> Vec<Scenario> {
     groups.concat()
 }
 
+/// Many scenarios replace root disks and remove members on purpose. Those of strict mode remove this line.
+pub const NOT_STRICT: &str = "  strict        = false\n";
+
 /// Returns a provider block with these endpoints and this fleet project.
 pub fn provider(endpoints: &[String], fleet: &str) -> String {
     format!(
-        "provider \"homelab\" {{\n  endpoints     = {endpoints:?}\n  fleet_project = \"{fleet}\"\n}}\n"
+        "provider \"homelab\" {{\n  endpoints     = {endpoints:?}\n  fleet_project = \"{fleet}\"\n{NOT_STRICT}}}\n"
     )
 }
 

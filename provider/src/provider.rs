@@ -126,10 +126,9 @@ impl Provider for Homelab {
         let variable = |name: &str| env::var_os(name);
         self.nats
             .configure(nats_block::read(config.attr("nats"), &variable));
-        let is_strict = config.attr("strict").as_bool() == Some(true);
         self.session
             .strict
-            .configure(is_strict.then(|| Arc::clone(self.spelling())));
+            .configure(config.attr("strict"), self.spelling());
         // The cluster doesn't depend on these, so an unknown value there must not keep it from connecting.
         config.set_attr("nats", Value::Null);
         config.set_attr("strict", Value::Null);

@@ -22,8 +22,8 @@ const TIME_LIMIT: Duration = Duration::from_secs(10);
 /// The stack size of the parser thread. The parser is recursive, and the system only allocates the pages that it uses.
 const STACK_SIZE: usize = 256 << 20;
 
-/// The nested objects in which a misspelled key is an error. Elsewhere in a `homelab_app` a misspelled key is only a
-/// warning, because release 0.1.0 accepted such keys.
+/// The nested objects in which `validate` refuses a misspelled key. Elsewhere in a `homelab_app` it only warns, so that a
+/// destroy still works. The apply then refuses the key.
 const STRICT: [&str; 5] = [
     "files.*",
     "mounts.*",

@@ -1,4 +1,4 @@
-//! `strict = true`: the rules by which an apply refuses to lose data or to ignore a setting.
+//! Strict mode: the rules by which an apply refuses to lose data or to ignore a setting.
 //!
 //! The plan only announces a refusal, as a warning. `tofu destroy` begins with a normal plan, which a provider can't tell
 //! from any other, so an error there would block the destroy of every app.
@@ -7,14 +7,15 @@ pub(crate) mod consent;
 mod replacement;
 pub(crate) mod settings;
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
+use domain_workloads::preflight::image_volumes::NEEDS_PERSON;
 use tfplugin::{Applied, Attribute, Diagnostic, Diagnostics, Severity, Value};
 
 use crate::spelling::Spelling;
 
-/// All that `strict = true` refuses before a change. `domain_workloads::guest` has the checks that it adds to a trial.
-/// A further rule needs a setting of its own, or it would break working projects.
+/// All that an apply refuses before a change. `domain_workloads::guest` has the checks that strict mode adds to a trial.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Rule {
     UndeclaredVolume,
@@ -23,6 +24,7 @@ pub(crate) enum Rule {
     UndeclaredRootDisk,
     Lockout,
     UnknownSetting,
+    UnappliedSecret,
 }
 
 impl Rule {
@@ -35,11 +37,12 @@ impl Rule {
             Rule::UndeclaredRootDisk => "a machine without `root_disk`",
             Rule::Lockout => "to remove a member that runs IncusOS",
             Rule::UnknownSetting => "an unknown setting",
+            Rule::UnappliedSecret => "a changed secret without a new version",
         };
         Diagnostic {
             severity: Severity::Error,
             detail: format!(
-                "{}\n\nWith `strict = true`, the apply refuses {subject}. {remedy}",
+                "{}\n\nSo the apply refuses {subject}. {remedy}",
                 warning.detail
             ),
             ..warning
@@ -49,39 +52,35 @@ impl Rule {
 
 pub(crate) fn attribute() -> Attribute {
     Attribute::bool("strict").optional().describe(
-        "Whether an apply [refuses](reference/rollouts.md#strict-mode) an undeclared VOLUME, a lost or renamed volume, \
-         a machine without `root_disk`, a virtual machine that doesn't show that it works, the removal of a member that \
-         runs IncusOS, and a misspelled setting. If unset, the provider only warns. Later releases add nothing to this list.",
+        "Whether an apply [refuses](reference/rollouts.md#strict-mode) changes that lose data, lock you out or ignore a \
+         changed secret; `true` if unset. With `false`, the provider only warns.",
     )
 }
 
-/// Holds the typos of the configuration while the provider block has `strict = true`.
+/// Holds `strict` of the provider block, and the typos of the configuration.
 #[derive(Default)]
-pub(crate) struct Strict(Mutex<Option<Arc<Spelling>>>);
+pub(crate) struct Strict {
+    is_off: AtomicBool,
+    spelling: OnceLock<Arc<Spelling>>,
+}
 
 impl Strict {
-    pub(crate) fn configure(&self, spelling: Option<Arc<Spelling>>) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = spelling;
+    pub(crate) fn configure(&self, strict: &Value, spelling: &Arc<Spelling>) {
+        self.is_off
+            .store(strict.as_bool() == Some(false), Ordering::Relaxed);
+        self.spelling.get_or_init(|| Arc::clone(spelling));
     }
 
     pub(crate) fn is_on(&self) -> bool {
-        self.spelling().is_some()
+        !self.is_off.load(Ordering::Relaxed)
     }
 
-    /// Returns a refusal for each unknown setting of this resource.
+    /// Returns a refusal for each unknown setting of this resource, also without strict mode.
     fn check_settings(&self, type_name: &str, config: &Value) -> Diagnostics {
-        let typos = self
-            .spelling()
-            .map(|all| all.diagnostics(type_name, config));
+        let all = self.spelling.get();
+        let typos = all.map(|all| all.diagnostics(type_name, config));
         let refuse = |typo| Rule::UnknownSetting.refuse(typo, "Correct that line.");
         typos.into_iter().flatten().map(refuse).collect()
-    }
-
-    fn spelling(&self) -> Option<Arc<Spelling>> {
-        self.0
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone()
     }
 }
 
@@ -94,9 +93,13 @@ pub(crate) fn announce(found: Diagnostics, refusals: Diagnostics) -> Diagnostics
                 .all(|refusal| refusal.summary != one.summary)
     };
     let mut all: Diagnostics = found.into_iter().filter(stays).collect();
-    all.extend(refusals.into_iter().map(|refusal| Diagnostic {
-        severity: Severity::Warning,
-        ..refusal
+    all.extend(refusals.into_iter().map(|mut refusal| {
+        // `homelabctl sync` looks for this sentence.
+        if !refusal.detail.contains(NEEDS_PERSON) {
+            refusal.detail = format!("{}\n\n{NEEDS_PERSON}", refusal.detail);
+        }
+        refusal.severity = Severity::Warning;
+        refusal
     }));
     all
 }

@@ -63,7 +63,7 @@ fn run(context: &Context) -> Result<()> {
         ..App::new("db", 1, VERSION_1)
     };
     let provider = format!(
-        "provider \"homelab\" {{\nendpoints = [{:?}]\nshared_pool = \"shared\"\n}}\n",
+        "provider \"homelab\" {{\n  strict = false\nendpoints = [{:?}]\nshared_pool = \"shared\"\n}}\n",
         endpoint(observer.socket())
     );
     workspace.main(&(provider + &agent("") + &db.exclusive_hcl().replace("\"30s\"", "\"5m\"")))?;

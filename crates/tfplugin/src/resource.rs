@@ -32,6 +32,12 @@ pub trait Resource: Send + Sync + 'static {
         Diagnostics::new()
     }
 
+    /// Returns a computed attribute that a plan without changes makes unknown, so that OpenTofu calls
+    /// [`Resource::update`]. The apply can then refuse a write-only value.
+    async fn force_update(&self, _config: &Value, _prior: &Value) -> Option<&'static str> {
+        None
+    }
+
     /// Like [`Resource::check_plan`], for an object that the plan destroys.
     async fn check_destroy(&self, _prior: &Value, _call: &Call) -> Diagnostics {
         Diagnostics::new()

@@ -35,8 +35,8 @@ use tfplugin::{
 };
 
 use super::deposed::Deposed;
+use super::standby;
 use super::unfinished::Unfinished;
-use super::{secret_check, standby};
 use crate::resources::private_state::cluster_in_fields;
 use crate::session::{NoCluster, Session};
 use crate::{diagnose, first_plan, strict};
@@ -108,8 +108,7 @@ impl Resource for App {
 
     async fn check_unchanged(&self, config: &Value, prior: &Value, _call: &Call) -> Diagnostics {
         let config = &defaults::fill(config, prior);
-        let mut found = secret_check::of_app(&self.session, config, prior).await;
-        found.extend(super::image_home::of_app(&self.session, config).await);
+        let mut found = super::image_home::of_app(&self.session, config).await;
         found.extend(super::networking::check_unchanged(&self.session, config).await);
         found.extend(strict::consent::leftover_warning(config));
         found
@@ -153,7 +152,6 @@ impl Resource for App {
                 refusals::of_volumes(&self.session, config, prior).await,
             )
         };
-        let of_secrets = secret_check::of_app(&self.session, config, prior);
         let of_standby = async {
             let mut found =
                 standby::warnings(&self.session, domain_fleet::unit::Unit::App, config, prior)
@@ -176,7 +174,7 @@ impl Resource for App {
         let of_peers = Box::pin(peers::check(&self.session, &self.planned, config, prior));
         let of_guest = guest::check_plan(&self.session, spec.as_ref(), config, prior);
         let all = async {
-            <[Diagnostics; 12]>::from(tokio::join!(
+            <[Diagnostics; 11]>::from(tokio::join!(
                 of_new_app,
                 of_service,
                 of_bridge,
@@ -184,7 +182,6 @@ impl Resource for App {
                 of_stack,
                 of_data,
                 of_volumes,
-                of_secrets,
                 of_standby,
                 of_move,
                 of_networks,
@@ -211,7 +208,8 @@ impl Resource for App {
         request.config = defaults::fill(&request.config, &request.prior);
         // If `revision` is known in the plan, the update (of `timeouts`, say) changes nothing in the cluster.
         if !request.planned.attr("revision").is_unknown() {
-            return Applied::new(request.planned).private(request.private);
+            let state = state::fill_unknown(&request.planned, &request.prior);
+            return Applied::new(state).private(request.private);
         }
         match self
             .session

@@ -1,7 +1,7 @@
 //! The `homelab_job` resource: a container that runs to its end, or a command in an app.
 
 mod change;
-mod model;
+pub(super) mod model;
 mod plan;
 mod schema;
 
@@ -9,7 +9,6 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use domain_automation::job::admit::{self, Applier};
-use domain_fleet::unapplied_secrets;
 use domain_spec::app::declared::SpecError;
 use domain_spec::job::Schedule;
 use reconcile::cluster::Cluster;
@@ -65,25 +64,6 @@ impl Job {
         state.set_attr("revision", applied.revision);
         Ok(state)
     }
-
-    /// Warns about secrets that differ from the stored ones.
-    async fn check_secrets(&self, config: &Value, prior: &Value) -> Diagnostics {
-        let find = async {
-            let given = config.attr("secrets_wo");
-            if prior.is_null() || given.is_null() || !given.is_wholly_known() {
-                return None;
-            }
-            let (_, look) = super::protection::look(&self.session).await?;
-            let stored = admit::predecessor(look.fleet.jobs.get(name_of(prior))?)?;
-            let declared = model::declared(&model::with_defaults(config, prior)).container;
-            Some(unapplied_secrets::unapplied(
-                &declared,
-                &app::model::secrets(config),
-                stored,
-            ))
-        };
-        diagnose::warnings(&find.await.unwrap_or_default())
-    }
 }
 
 #[async_trait]
@@ -114,13 +94,8 @@ impl Resource for Job {
             .extend(self.session.stacks.add_app(plan.config));
     }
 
-    async fn check_unchanged(&self, config: &Value, prior: &Value, _call: &Call) -> Diagnostics {
-        self.check_secrets(config, prior).await
-    }
-
     async fn check_plan(&self, config: &Value, prior: &Value, _call: &Call) -> Diagnostics {
-        let mut found = self.check_secrets(config, prior).await;
-        found.extend(super::networking::check_plan(&self.session, config, prior).await);
+        let mut found = super::networking::check_plan(&self.session, config, prior).await;
         found.extend(
             self.session
                 .stacks

@@ -14,7 +14,7 @@ mod networking;
 mod private_network;
 mod private_state;
 mod protection;
-mod secret_check;
+pub(crate) mod secret_check;
 mod seed;
 mod share;
 mod stack;

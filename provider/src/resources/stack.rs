@@ -22,7 +22,7 @@ use tfplugin::{
 
 use super::deposed::Deposed;
 use super::unfinished::Unfinished;
-use super::{lost_volumes, secret_check};
+use super::{lost_volumes};
 use crate::session::{NoCluster, Session};
 use crate::{diagnose, strict};
 use model::{Private, name_of};
@@ -90,10 +90,8 @@ impl Resource for Stack {
         plan::plan(plan);
     }
 
-    async fn check_unchanged(&self, config: &Value, prior: &Value, _call: &Call) -> Diagnostics {
-        let mut found = secret_check::of_backup(&self.session, Unit::Stack, config, prior).await;
-        found.extend(strict::consent::leftover_warning(config));
-        found
+    async fn check_unchanged(&self, config: &Value, _prior: &Value, _call: &Call) -> Diagnostics {
+        Diagnostics::from_iter(strict::consent::leftover_warning(config))
     }
 
     async fn check_plan(&self, config: &Value, prior: &Value, _call: &Call) -> Diagnostics {
@@ -147,8 +145,6 @@ impl Resource for Stack {
         let members = [prior.attr("member"), config.attr("member")];
         diagnostics.extend(super::interruptions::of_move(&self.session, unit, members).await);
         diagnostics.extend(diagnose::warnings(&warnings));
-        diagnostics
-            .extend(secret_check::of_backup(&self.session, Unit::Stack, config, prior).await);
         if self.session.first_plan.has_ended() {
             return diagnostics;
         }

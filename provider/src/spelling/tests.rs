@@ -132,7 +132,7 @@ fn a_warning_appears_once_at_its_own_resource() {
     assert_eq!(warnings("web"), []);
 }
 
-/// Strict mode would refuse them.
+/// An apply would refuse them.
 #[test]
 fn our_modules_have_no_unknown_setting() {
     for module in ["cluster/examples/three", "fleet", "nats", "proxy"] {

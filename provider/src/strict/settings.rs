@@ -1,4 +1,5 @@
-//! Refuses to create or update a resource that has an unknown setting.
+//! Refuses to create or update a resource that has a setting which the apply would ignore: an unknown one, or a
+//! changed secret without a new version.
 
 use std::sync::Arc;
 
@@ -10,19 +11,22 @@ use tfplugin::{
     UpdateRequest, Value,
 };
 
-use super::{announce, refused, replacement};
+use super::{Rule, announce, refused, replacement};
+use crate::resources::secret_check;
 use crate::session::Session;
 
-/// The resources in which `validate` only warns of a typo, each with a computed attribute that others rarely use.
+/// The guarded resources, each with a computed attribute that others rarely use.
 ///
-/// OpenTofu drops an unknown setting, so a new typo alone is no change, and no apply would see it. The plan therefore
-/// makes that attribute unknown.
-pub(super) const MARKERS: [(&str, &str); 6] = [
+/// OpenTofu drops an unknown setting and stores no secret, so neither is a change, and no apply would see it. The plan
+/// therefore makes that attribute unknown.
+pub(super) const MARKERS: [(&str, &str); 8] = [
     ("homelab_app", "last_error"),
     ("homelab_cluster_member", "join_state"),
     ("homelab_instance", "clusterable"),
+    ("homelab_job", "revision"),
     ("homelab_private_network", "steps"),
     ("homelab_seed", "written"),
+    ("homelab_stack", "revision"),
     ("homelab_trust", "steps"),
 ];
 
@@ -53,6 +57,29 @@ struct Guarded {
 impl Guarded {
     fn refusals(&self, config: &Value) -> Diagnostics {
         self.session.strict.check_settings(self.type_name, config)
+    }
+
+    /// Returns errors in strict mode, and otherwise warnings.
+    async fn secrets(&self, config: &Value, prior: &Value) -> Diagnostics {
+        let warnings = secret_check::of(&self.session, self.type_name, config, prior).await;
+        if !self.session.strict.is_on() {
+            return warnings;
+        }
+        let refuse = |warning| Rule::UnappliedSecret.refuse(warning, "It changes nothing else in this resource.");
+        warnings.into_iter().map(refuse).collect()
+    }
+
+    /// Returns the warnings of a plan about the secrets.
+    async fn announced_secrets(&self, config: &Value, prior: &Value) -> Diagnostics {
+        if self.session.first_plan.has_ended() {
+            return Diagnostics::new();
+        }
+        let found = self.secrets(config, prior).await;
+        if found.has_errors() {
+            announce(Diagnostics::new(), found)
+        } else {
+            found
+        }
     }
 }
 
@@ -94,6 +121,10 @@ impl Resource for Guarded {
         if refusals.has_errors() {
             return refused(request.prior, request.private, refusals);
         }
+        let refusals = self.secrets(&request.config, &request.prior).await;
+        if refusals.has_errors() {
+            return refused(request.prior, request.private, refusals);
+        }
         self.inner.update(request, call).await
     }
 
@@ -106,11 +137,20 @@ impl Resource for Guarded {
     }
 
     async fn check_plan(&self, config: &Value, prior: &Value, call: &Call) -> Diagnostics {
-        self.inner.check_plan(config, prior, call).await
+        let mut found = self.inner.check_plan(config, prior, call).await;
+        found.extend(self.announced_secrets(config, prior).await);
+        found
     }
 
     async fn check_unchanged(&self, config: &Value, prior: &Value, call: &Call) -> Diagnostics {
-        self.inner.check_unchanged(config, prior, call).await
+        let mut found = self.inner.check_unchanged(config, prior, call).await;
+        found.extend(self.announced_secrets(config, prior).await);
+        found
+    }
+
+    async fn force_update(&self, config: &Value, prior: &Value) -> Option<&'static str> {
+        let found = self.secrets(config, prior).await;
+        found.has_errors().then_some(self.marker)
     }
 
     async fn check_destroy(&self, prior: &Value, call: &Call) -> Diagnostics {

@@ -1,39 +1,20 @@
-//! Tests the list of rules, and the lines that their errors print.
+//! Tests when strict mode is on, and the lines that its errors print.
 
 use tfplugin::Provider as _;
 
 use super::*;
 use crate::provider::Homelab;
 
-/// Users rely on this list. Don't extend it: give a new rule a setting of its own.
 #[test]
-fn true_refuses_these_six_things_and_no_more() {
-    use Rule::{
-        Lockout, LostVolume, RenamedVolume, UndeclaredRootDisk, UndeclaredVolume, UnknownSetting,
-    };
-    for rule in [
-        UndeclaredVolume,
-        LostVolume,
-        RenamedVolume,
-        UndeclaredRootDisk,
-        Lockout,
-        UnknownSetting,
-    ] {
-        // A seventh rule doesn't compile here.
-        let subject = match rule {
-            UndeclaredVolume => "a VOLUME that the app doesn't keep",
-            LostVolume => "to create a lost volume empty",
-            RenamedVolume => "to exchange a volume for another one",
-            UndeclaredRootDisk => "a machine without `root_disk`",
-            Lockout => "to remove a member that runs IncusOS",
-            UnknownSetting => "an unknown setting",
-        };
-        let error = rule.refuse(Diagnostic::warning("Loss"), "Cure.");
-        assert!(
-            error.is_error() && error.detail.ends_with(&format!("refuses {subject}. Cure.")),
-            "{error:?}"
-        );
-    }
+fn only_false_turns_strict_mode_off() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let spelling = Arc::new(Spelling::read(folder.path().into(), &Homelab::default()));
+    let is_on = [Value::Null, Value::Unknown, true.into(), false.into()].map(|value| {
+        let strict = Strict::default();
+        strict.configure(&value, &spelling);
+        strict.is_on()
+    });
+    assert_eq!(is_on, [true, true, true, false]);
 }
 
 #[test]
@@ -52,7 +33,7 @@ fn a_plan_announces_a_refusal_once_and_keeps_its_own_errors() {
         [
             found[1].clone(),
             found[2].clone(),
-            Diagnostic::warning("a").detail("cure")
+            Diagnostic::warning("a").detail(format!("cure\n\n{NEEDS_PERSON}"))
         ]
     );
 }

@@ -59,10 +59,7 @@ chown -R 7:9 config; chown -R 33:44 library; chown -R 55:66 films";
 pub(super) fn run(context: &Context) -> Result<()> {
     let (site, _mirror) = one_server(context, "first")?;
     let shell = Shell::new(context, &site);
-    let block = site.block().replace(
-        "provider \"homelab\" {",
-        "provider \"homelab\" {\nstrict = true",
-    );
+    let block = site.block().replace(crate::scenarios::NOT_STRICT, "");
     site.workspace.main(&(block + STACK))?;
     let guide = fs::read_to_string(repository().join("docs/guides/daily-chores.md"))?;
     let (before, after) = guide
@@ -80,7 +77,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     shell.run("homelabctl start media")?;
     shell
         .run(&format!(
-            "grep -q strict main.tf\n{before}player:/etc/prometheus"
+            "{before}player:/etc/prometheus"
         ))?
         .says_not("To undo")?;
     shell.run("homelabctl cp --replace --yes library viewer:/library; homelabctl cp --replace --yes films player:/films")?;

@@ -154,7 +154,7 @@ impl Site {
         let endpoint = |name: &&str| Ok(self.lab.member(name)?.https());
         let endpoints = through.iter().map(endpoint).collect::<Result<Vec<_>>>()?;
         let mut text =
-            format!("provider \"homelab\" {{\n  endpoints = {endpoints:?}\n{CLIENT}}}\n");
+            format!("provider \"homelab\" {{\n  strict = false\n  endpoints = {endpoints:?}\n{CLIENT}}}\n");
         for MemberConfig {
             name,
             at,

@@ -1,16 +1,16 @@
-//! Tests what `strict = true` refuses, that each printed line works, and that a destroy always does.
+//! Tests what an apply refuses by default, that each printed line works, and that a destroy always does.
 
 use anyhow::{Result, ensure};
 
 use crate::lab::{Incus, Kind, Lab, POOL};
 use crate::scenario::Context;
-use crate::scenarios::provider_for;
+use crate::scenarios::{NOT_STRICT, provider_for};
 use crate::workspace::{Run, Workspace};
 
 const REFUSES: &str = "the apply refuses";
 
 fn workspace(context: &Context, lab: &Lab) -> Result<Workspace> {
-    let block = provider_for(lab, "homelab").replacen('{', "{\n  strict = true", 1);
+    let block = provider_for(lab, "homelab").replace(NOT_STRICT, "");
     let mut workspace = context.workspace(lab.id())?.with_provider_block(block);
     workspace.inside(lab.first().namespace());
     Ok(workspace)
@@ -101,6 +101,16 @@ pub(super) fn data(context: &Context) -> Result<()> {
         "a refusal or a consent has changed the app"
     );
     workspace.deploy(&app("db", "files", &of_data))?;
+
+    // OpenTofu sees no change in a secret either.
+    let with_secret = |value: &str, version: u8| {
+        let secret = format!("secrets_wo = {{ KEY = {value:?} }}\nsecrets_wo_version = {version}");
+        app("db", "files", &format!("{of_path}\n{secret}"))
+    };
+    workspace.deploy(&with_secret("leaked", 1))?;
+    expect_refusal(&workspace, &with_secret("new", 1), "secrets_wo_version = 2")?;
+    workspace.deploy(&with_secret("new", 2))?;
+    workspace.deploy(&app("db", "files", &of_path))?;
 
     let stack = |more: &str| {
         format!(

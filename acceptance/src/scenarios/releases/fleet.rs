@@ -48,7 +48,9 @@ pub(super) fn taken_over(context: &Context, release: &Release) -> Result<()> {
     // The fixture's state pins the certificate of the cluster on which it was recorded. Pin the lab's instead.
     let server = observer.server_info("certificate_fingerprint")?;
     workspace.set("HOMELAB_SERVER_FINGERPRINTS", &server);
-    let text = release.fleet()?;
+    // The fleets before 0.4.0 have machines without `root_disk`, and this scenario replaces them.
+    let lenient = "provider \"homelab\" { strict = false }";
+    let text = release.fleet()?.replace("provider \"homelab\" {}", lenient);
     workspace.write("main.tf", &text)?;
     let is_project = release.content == Content::Project;
     if is_project {

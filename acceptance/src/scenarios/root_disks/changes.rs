@@ -122,7 +122,7 @@ pub(super) fn imported_container(context: &Context) -> Result<()> {
 
     let strict = site
         .block()
-        .replace("endpoints", "strict = true\nendpoints");
+        .replace(crate::scenarios::NOT_STRICT, "");
     site.workspace
         .main(&(strict + &machine.hcl().replace("root_disk", "# root_disk")))?;
     site.workspace

@@ -76,7 +76,7 @@ fn expect_no_backup_secret_in_plan(context: &Context) -> Result<()> {
     let workspace = project(context, "secrets-backup")?;
     let socket = workspace.folder().join("missing");
     let provider = format!(
-        "provider \"homelab\" {{\n  endpoints = [\"unix://{}\"]\n  strict = true\n}}\n",
+        "provider \"homelab\" {{\n  endpoints = [\"unix://{}\"]\n}}\n",
         socket.display()
     );
     let app = r#"resource "homelab_app" "db" {

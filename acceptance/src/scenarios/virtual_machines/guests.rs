@@ -42,7 +42,7 @@ pub(super) fn with_agent(context: &Context) -> Result<()> {
     let apply = |is_strict: bool, image: &str, health: &str| {
         let provider = site
             .block()
-            .replacen('{', &format!("{{\n  strict = {is_strict}"), 1);
+            .replace(crate::scenarios::NOT_STRICT, &format!("  strict = {is_strict}\n"));
         site.workspace
             .main(&(provider + &quick_agent() + &machine(image, &devices, health, &more)))?;
         site.workspace.apply()

@@ -14,7 +14,6 @@ check "homelab_file" {
   }
 }
 
-# With `strict`, an apply refuses to lose a volume or to ignore a misspelled setting.
 provider "homelab" {
   remote              = lookup(local.homelab, "remote", null)
   endpoints           = lookup(local.homelab, "endpoints", null)
@@ -23,5 +22,4 @@ provider "homelab" {
   client_key          = try(file(local.homelab.client_key_file), null) # a clone without the file uses HOMELAB_CLIENT_KEY
   project             = lookup(local.homelab, "project", null)
   fleet_project       = lookup(local.homelab, "fleet_project", null)
-  strict              = true
 }

@@ -57,7 +57,7 @@ pub fn warning<'a>(
     let secrets = Vec::from_iter(BTreeSet::from_iter(secrets)).join(", ");
     (!secrets.is_empty()).then(|| Issue::new(Vec::from_iter(name.split('.').map(Step::Attribute)), format!("The {unit} has other secrets than the configuration: {secrets}"), format!(
             "It keeps its stored secrets. Check the values of your variables. If you have changed `{name}` on purpose, set \
-             `{name}_version = {}`. A database or a backup repository must get a new password first.",
+             `{name}_version = {}`, or add `+ 1` to its expression. A database or a backup repository must get a new password first.",
             version.saturating_add(1)
         )))
 }

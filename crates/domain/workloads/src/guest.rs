@@ -161,7 +161,7 @@ impl Unmet {
             summary, detail, ..
         } = self.issue(workload);
         format!(
-            "`strict = true` refuses it. {summary}. {}",
+            "strict mode refuses it. {summary}. {}",
             detail.trim_end_matches('.')
         )
     }
@@ -170,7 +170,7 @@ impl Unmet {
 /// Warns that the default check says little about a virtual machine. `is_enforced`: the apply waits for incus-agent.
 pub fn default_check_warning(spec: &AppSpec, is_enforced: bool) -> Option<Issue> {
     let effect = if is_enforced {
-        "With `strict = true`, a new generation then fails unless incus-agent answers in it."
+        "A new generation then fails unless incus-agent answers in it."
     } else if spec.keeps_root_disk() {
         "The default check passes even if the disk doesn't boot, so the rollout keeps settings that break the machine."
     } else {

@@ -2,7 +2,7 @@
 
 use super::{Server, failed};
 use crate::wire::tfplugin6 as message;
-use crate::{planning, redact};
+use crate::{Value, planning, redact};
 
 impl Server {
     pub(super) async fn plan(
@@ -22,6 +22,9 @@ impl Server {
                 let found = if planned.state.is_null() {
                     kind.handler.check_destroy(&prior, &call).await
                 } else if planned.state == prior {
+                    if let Some(name) = kind.handler.force_update(&config, &prior).await {
+                        planned.state.set_attr(name, Value::Unknown);
+                    }
                     kind.handler.check_unchanged(&config, &prior, &call).await
                 } else {
                     kind.handler.check_plan(&config, &prior, &call).await

@@ -9,7 +9,7 @@ pub(super) const ATTRIBUTES: [&str; 3] = ["type", "replicas", VERSION];
 const VERSION: &str = "secrets_wo_version";
 
 /// Returns `config` with the defaults. `prior` is null for a new app.
-pub(super) fn fill(config: &Value, prior: &Value) -> Value {
+pub(in crate::resources) fn fill(config: &Value, prior: &Value) -> Value {
     let mut filled = config.clone();
     if config.is_null() {
         return filled;

@@ -32,7 +32,7 @@ pub(super) const STORED: [&str; 15] = [
 ];
 
 /// Reads a job from a configuration that has its defaults, or from a state.
-pub(super) fn declared(object: &Value) -> DeclaredJob {
+pub(in crate::resources) fn declared(object: &Value) -> DeclaredJob {
     DeclaredJob {
         container: app::model::declared(object),
         exec: given(object.attr("exec"), |exec| DeclaredExec {
@@ -48,13 +48,13 @@ pub(super) fn declared(object: &Value) -> DeclaredJob {
 }
 
 /// `prior` is null for a new job.
-pub(super) fn with_defaults(config: &Value, prior: &Value) -> Value {
+pub(in crate::resources) fn with_defaults(config: &Value, prior: &Value) -> Value {
     let mut filled = config.clone();
     app::defaults::fill_secrets_version(&mut filled, prior);
     filled
 }
 
-pub(super) fn name_of(object: &Value) -> &str {
+pub(in crate::resources) fn name_of(object: &Value) -> &str {
     object.attr("name").as_str().unwrap_or_default()
 }
 

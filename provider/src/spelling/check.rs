@@ -114,7 +114,7 @@ impl<'a> Check<'a> {
         found: &mut BTreeSet<Typo>,
     ) {
         for (key, value) in object.expression.as_object().into_iter().flatten() {
-            let Some((name, span)) = key_name(key).zip(key.span()) else {
+            let Some(name) = key_name(key) else {
                 continue;
             };
             if let Some(of) = known.get(name) {
@@ -133,9 +133,14 @@ impl<'a> Check<'a> {
             if object.is_shared && (meant.is_none() || self.is_read(name)) {
                 continue;
             }
+            // The keys of a YAML or JSON file have no span, so take the first line with that key.
+            let offset = key.span().map(|span| span.start).or_else(|| {
+                let mut forms = [format!("{name}:"), format!("{name}\"")].into_iter();
+                forms.find_map(|form| object.file.text.find(&form))
+            });
             found.insert(Typo {
                 file: object.file.name.clone(),
-                line: object.file.line(span.start),
+                line: object.file.line(offset.unwrap_or(0)),
                 name: name.to_owned(),
                 attribute: path.split('.').next().unwrap_or(path).to_owned(),
                 parent: path.to_owned(),

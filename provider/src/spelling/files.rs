@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use hcl_edit::expr::{Expression, FuncCall};
 use hcl_edit::structure::{Block, Body};
+use hcl_edit::visit::{Visit, visit_func_call};
+use serde_json::Value as Json;
 
 /// The size of the largest file that the check parses.
 const MAX_FILE_BYTES: u64 = 1 << 20;
@@ -21,6 +24,32 @@ pub(super) struct File {
     pub(super) text: String,
     body: Body,
     line_ends: Vec<usize>,
+    /// The YAML and JSON files that this file decodes, by the path as it is written.
+    pub(super) data: BTreeMap<String, Data>,
+}
+
+/// A YAML or JSON file, with its content as an expression.
+pub(super) struct Data {
+    pub(super) file: File,
+    pub(super) expression: Expression,
+}
+
+/// Returns the path as it is written, if `call` is like `yamldecode(file("apps.yaml"))`.
+pub(super) fn decoded_path(call: &FuncCall) -> Option<String> {
+    let inner = call.args.iter().next()?.as_func_call()?;
+    let is_decoded = ["yamldecode", "jsondecode"].contains(&call.name.name.as_str())
+        && inner.name.name.as_str() == "file";
+    let path = inner.args.iter().next().filter(|_| is_decoded)?;
+    Some(path.to_string().trim().trim_matches('"').to_owned())
+}
+
+struct DecodedPaths(Vec<String>);
+
+impl Visit for DecodedPaths {
+    fn visit_func_call(&mut self, call: &FuncCall) {
+        self.0.extend(decoded_path(call));
+        visit_func_call(self, call);
+    }
 }
 
 impl File {
@@ -56,7 +85,7 @@ pub(super) fn read(root: &Path) -> Vec<File> {
         }
         let entries = fs::read_dir(&module).into_iter().flatten().flatten();
         let files: Vec<File> = entries
-            .filter_map(|entry| parse(&entry.path(), &shown))
+            .filter_map(|entry| parse(&entry.path(), &shown, root))
             .collect();
         for (_, source, called) in files.iter().flat_map(File::calls) {
             waiting.push((called, shown.join(source.trim_start_matches("./"))));
@@ -66,7 +95,7 @@ pub(super) fn read(root: &Path) -> Vec<File> {
     modules.into_values().flatten().collect()
 }
 
-fn parse(path: &Path, shown: &Path) -> Option<File> {
+fn parse(path: &Path, shown: &Path, root: &Path) -> Option<File> {
     let name = path.file_name()?.to_str()?;
     // OpenTofu ignores hidden files. It also ignores `x.tf` if `x.tofu` exists.
     let is_loaded =
@@ -74,20 +103,56 @@ fn parse(path: &Path, shown: &Path) -> Option<File> {
     if !is_loaded || name.starts_with('.') {
         return None;
     }
+    let mut file = read_text(path, &shown.join(name))?;
+    if is_too_deep(&file.text) {
+        return None;
+    }
+    file.body = file.text.parse().ok()?;
+    let mut paths = DecodedPaths(Vec::new());
+    paths.visit_body(&file.body);
+    for written in paths.0 {
+        let relative = match written.strip_prefix("${path.module}/") {
+            Some(rest) => shown.join(rest),
+            None => written.trim_start_matches("${path.root}/").into(),
+        };
+        let data = parse_data(&root.join(&relative), &relative);
+        file.data.extend(data.map(|data| (written, data)));
+    }
+    Some(file)
+}
+
+fn parse_data(path: &Path, shown: &Path) -> Option<Data> {
+    let file = read_text(path, shown)?;
+    let expression = to_expression(serde_saphyr::from_str(&file.text).ok()?);
+    Some(Data { file, expression })
+}
+
+/// Keeps only the keys, because the check needs no values.
+fn to_expression(json: Json) -> Expression {
+    match json {
+        Json::Array(list) => Expression::Array(list.into_iter().map(to_expression).collect()),
+        Json::Object(map) => {
+            let entry = |(key, value): (String, Json)| (Expression::from(key), to_expression(value));
+            Expression::Object(map.into_iter().map(entry).collect())
+        }
+        _ => Expression::null(),
+    }
+}
+
+/// Returns a file without a body.
+fn read_text(path: &Path, shown: &Path) -> Option<File> {
     let metadata = path.metadata().ok()?;
     if !metadata.is_file() || metadata.len() > MAX_FILE_BYTES {
         return None;
     }
     let text = fs::read_to_string(path).ok()?;
     let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
-    if is_too_deep(&text) {
-        return None;
-    }
     Some(File {
-        name: shown.join(name).display().to_string(),
+        name: shown.display().to_string(),
         module: path.parent()?.to_owned(),
-        body: text.parse().ok()?,
+        body: Body::new(),
         line_ends: text.match_indices('\n').map(|(at, _)| at).collect(),
+        data: BTreeMap::new(),
         text,
     })
 }

@@ -1,5 +1,5 @@
 //! Finds the object and list literals that an expression can evaluate to, without evaluating it. Follows conditionals,
-//! locals, variables, `each.value` and functions such as `merge`.
+//! locals, variables, `each.value`, functions such as `merge`, and decoded files.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use hcl_edit::expr::{Expression, ObjectKey, Traversal, TraversalOperator};
 use hcl_edit::structure::{Attribute, Block};
 
-use super::files::File;
+use super::files::{File, decoded_path};
 
 /// Functions whose result has the keys or elements of their arguments.
 const PASS_THROUGH_FUNCTIONS: [&str; 7] = [
@@ -142,6 +142,14 @@ impl<'a> References<'a> {
                 {
                     call.args.iter().collect()
                 }
+                Expression::FuncCall(call) => {
+                    let data = decoded_path(call).and_then(|path| written.file.data.get(&path));
+                    return Vec::from_iter(data.map(|data| LocatedExpr {
+                        expression: &data.expression,
+                        file: &data.file,
+                        ..written
+                    }));
+                }
                 Expression::Traversal(path) => {
                     return self.reference(written, path, depth + 1).unwrap_or_default();
                 }
@@ -167,17 +175,19 @@ impl<'a> References<'a> {
             TraversalOperator::Index(key) => key.as_str(),
             _ => None,
         });
-        let start = match (path.expr.as_variable()?.as_str(), names.next()??) {
-            ("each", "value") => {
+        let variable = path.expr.as_variable();
+        let start = match variable.map(|kind| (kind.as_str(), names.next().flatten())) {
+            None => vec![from.part(&path.expr)],
+            Some(("each", Some("value"))) => {
                 let each = from.part(&from.block.body.get_attribute("for_each")?.value);
                 self.follow(vec![each], depth)
                     .into_iter()
                     .flat_map(LocatedExpr::elements)
                     .collect()
             }
-            (kind, name) => self
+            Some((kind, name)) => self
                 .values
-                .get(&(from.file.module.clone(), kind, name))?
+                .get(&(from.file.module.clone(), kind, name?))?
                 .clone(),
         };
         let mut found = self.follow(start, depth);

@@ -26,6 +26,25 @@ fn app(body: &str) -> String {
 }
 
 #[test]
+fn unknown_keys_are_found_in_decoded_files() {
+    let yaml = "web:\r\n  owner: me\r\n  image:\r\n    trak: auto\r\n";
+    let json = "{ \"web\": {\n\"image\": { \"trak\": \"auto\" } } }";
+    for (body, expected) in [
+        (
+            "for_each = yamldecode(file(\"${path.module}/a.yaml\"))\nimage = each.value.image",
+            "a.yaml:4 image.trak",
+        ),
+        (
+            "image = jsondecode(file(\"a.json\")).web.image",
+            "a.json:2 image.trak",
+        ),
+    ] {
+        let files = [("main.tf", &*app(body)), ("a.yaml", yaml), ("a.json", json)];
+        assert_eq!(typos(&files), [expected]);
+    }
+}
+
+#[test]
 fn unknown_keys_are_found_at_every_depth() {
     for (body, expected) in [
         (

@@ -51,8 +51,8 @@ pub(super) fn attributes(subject: &str) -> [Attribute; 5] {
     let within = Attribute::string("within").optional().same_meaning(same_duration).describe("The time for which all backups stay; `48h` if unset, or `0s` if `last` is the only count.");
     [
         Attribute::bool("snapshot_before_upgrade").optional().describe(format!(
-            "Whether an apply takes a snapshot of the {subject}'s volumes before it starts a new generation. The last three are \
-             kept. `homelabctl restore` brings back the data and the image."
+            "Whether an apply takes a snapshot of the {subject}'s volumes before it starts a new generation. If unset, it takes one \
+             before a new image. The last three are kept. `homelabctl restore` brings back the data and the image."
         )),
         Attribute::single("standby", [
             every("The time between two copies, and so what a failover usually loses. At least `10s` for one volume on btrfs or ZFS, and otherwise `1m`."),
@@ -278,7 +278,7 @@ pub(super) async fn check_app_plan(
     // The stack's own plan has checked its standby and its backup.
     let own = if spec.stack.is_some() {
         Protection {
-            snapshot_before_upgrade: protection.is_active(),
+            snapshot_before_upgrade: Some(protection.is_active()),
             ..Protection::default()
         }
     } else {

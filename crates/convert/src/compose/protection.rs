@@ -62,28 +62,13 @@ pub(super) fn attributes(apps: &[App<'_>], context: &mut Context<'_>) -> Vec<(&'
     if apps.iter().all(|app| app.body.get("volumes").is_none()) {
         return Vec::new();
     }
-    let snapshots =
-        wants_snapshots(context).then_some(("snapshot_before_upgrade", Expr::Bool(true)));
+    // Each change then gets a snapshot, and not only a new image.
+    let snapshots = (context.options.destination.has_cheap_snapshots == Some(true))
+        .then_some(("snapshot_before_upgrade", Expr::Bool(true)));
     let backup = Existing::of(context)
         .has_backup_local
         .then(|| ("backup", Expr::code("local.backup")));
     snapshots.into_iter().chain(backup).collect()
-}
-
-fn wants_snapshots(context: &mut Context<'_>) -> bool {
-    let advice = match context.options.destination.has_cheap_snapshots {
-        Some(true) => return true,
-        Some(false) => {
-            "No snapshot protects the data in an upgrade, because the pool is neither btrfs nor ZFS. If the app may pause for a full copy, set `snapshot_before_upgrade = true`."
-        }
-        None => {
-            "If the pool is btrfs or ZFS, set `snapshot_before_upgrade = true`. You can then undo what a failed upgrade has written."
-        }
-    };
-    context
-        .report
-        .todo(&Location::of_file(&context.options.file), advice);
-    false
 }
 
 fn mount_points(app: &Object) -> Vec<String> {

@@ -31,7 +31,7 @@ pub fn check_snapshot(spec: &AppSpec, fleet: &Fleet) -> Option<Issue> {
             .stack
             .as_ref()
             .is_some_and(|stack| fleet.has_volumes(stack));
-    (spec.image.track == Track::Auto && has_volumes && !protection?.snapshot_before_upgrade)
+    (spec.image.track == Track::Auto && has_volumes && !protection?.asks_for_snapshots())
         .then(|| needs_snapshot(spec.stack.as_deref()))
 }
 

@@ -38,7 +38,7 @@ pub fn way_back(spec: &AppSpec, fleet: &Fleet) -> Option<String> {
     let unit = Unit::of(spec);
     let is_declared = fleet
         .protection(&unit)
-        .is_some_and(|one| one.snapshot_before_upgrade);
+        .is_some_and(|one| one.asks_for_snapshots());
     let latest = before_upgrade(fleet.data_of(&unit)?).filter(|_| is_declared);
     // A new setting can fail too.
     let is_changing = fleet.settled_spec(&spec.name).is_some_and(|good| {

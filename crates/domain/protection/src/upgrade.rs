@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use domain_fleet::data::point::PointKind;
 use domain_fleet::data::upgrade::KEPT_UPGRADES;
-use domain_fleet::store::sync::PendingState;
 use domain_fleet::store::{AppRecord, Fleet};
 use domain_fleet::unit::Unit;
 use domain_spec::app::{AppSpec, Replicas};
@@ -31,37 +30,55 @@ pub fn is_inherited(fleet: &Fleet, unit: &Unit, snapshot: &str) -> bool {
         })
 }
 
-/// Whether an apply must take a snapshot before it publishes `spec`.
-pub fn is_upgrade(spec: &AppSpec, before: &AppRecord, fleet: &Fleet) -> bool {
-    let protection = if spec.stack.is_some() {
-        fleet.protection(&Unit::of(spec))
-    } else {
-        Some(&spec.protection)
-    };
-    let is_kept = before.last_good().is_some_and(AppSpec::keeps_root_disk);
-    (is_kept || protection.is_some_and(|protection| protection.snapshot_before_upgrade))
-        && !before.is_destroyed()
-        && before
-            .last_good()
-            .is_some_and(|old| old.unsized_hash() != spec.unsized_hash())
+/// The most data that an apply copies for a snapshot that nobody has asked for. The apps are frozen meanwhile.
+pub const MAX_DEFAULT_COPY: u64 = 1 << 30;
+
+/// Why an apply takes a snapshot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Reason {
+    Declared,
+    /// `snapshot_before_upgrade` is unset.
+    Default,
 }
 
-/// Whether `homelabctl sync` gives an app with data another image. No person has seen that plan, so the apply takes a
-/// snapshot although none is declared.
-pub fn is_unattended(spec: &AppSpec, before: &AppRecord, fleet: &Fleet) -> bool {
-    let mut commits = fleet
-        .syncs
-        .values()
-        .filter_map(|sync| sync.pending.as_ref());
-    let has_data = match &spec.stack {
-        Some(stack) => fleet.has_volumes(stack),
-        None => !spec.volumes.is_empty() && spec.replicas == Replicas::Count(1),
+/// Returns why an apply must take a snapshot before it publishes `spec`.
+pub fn before_publish(spec: &AppSpec, before: &AppRecord, fleet: &Fleet) -> Option<Reason> {
+    let old = before.last_good().filter(|_| !before.is_destroyed())?;
+    let (protection, has_data) = match &spec.stack {
+        Some(stack) => (
+            fleet.protection(&Unit::of(spec)),
+            fleet.has_volumes(stack) || !old.volumes.is_empty(),
+        ),
+        None => (
+            Some(&spec.protection),
+            !old.volumes.is_empty() && [old.replicas, spec.replicas] == [Replicas::Count(1); 2],
+        ),
     };
-    commits.any(|commit| commit.state == PendingState::Applying)
-        && has_data
-        && before
-            .last_good()
-            .is_some_and(|old| old.image.digest != spec.image.digest)
+    let setting = protection.and_then(|protection| protection.snapshot_before_upgrade);
+    if old.keeps_root_disk() || setting == Some(true) {
+        return (old.unsized_hash() != spec.unsized_hash()).then_some(Reason::Declared);
+    }
+    (setting.is_none() && has_data && old.image.digest != spec.image.digest)
+        .then_some(Reason::Default)
+}
+
+/// Returns why an apply must take a snapshot before it runs a job of `unit`.
+pub fn before_job(unit: &Unit, fleet: &Fleet) -> Option<Reason> {
+    let is_single = |spec: &AppSpec| spec.replicas == Replicas::Count(1);
+    match fleet.protection(unit)?.snapshot_before_upgrade {
+        Some(is_declared) => is_declared.then_some(Reason::Declared),
+        None => (matches!(unit, Unit::Stack(_)) || fleet.specs_of(unit).all(is_single))
+            .then_some(Reason::Default),
+    }
+}
+
+/// Returns the refusal of a snapshot that nobody has asked for, and that would copy more than [`MAX_DEFAULT_COPY`].
+pub fn too_large(unit: &Unit) -> String {
+    format!(
+        "{unit} has over 1 GiB in a pool with the driver dir, so nothing was changed. A snapshot would pause it for a full \
+         copy of that data. To take the snapshot, set `snapshot_before_upgrade = true` on {unit}. To go on without a way \
+         back, set `snapshot_before_upgrade = false`"
+    )
 }
 
 /// Refuses the image that a restore has left.

@@ -18,9 +18,10 @@ use schedule::TimeOfDay;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Protection {
-    /// Whether an apply takes a snapshot of the volumes before it starts a new generation.
-    #[serde(skip_serializing_if = "core::ops::Not::not")]
-    pub snapshot_before_upgrade: bool,
+    /// Whether an apply takes a snapshot of the volumes before it starts a new generation. If unset, it takes one
+    /// before a new image.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub snapshot_before_upgrade: Option<bool>,
     /// The scheduled copy to a second member.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub standby: Option<Standby>,
@@ -147,7 +148,15 @@ impl Protection {
 
     /// Whether the declaration asks for snapshots, copies or backups.
     pub fn is_active(&self) -> bool {
-        self.snapshot_before_upgrade || self.standby.is_some() || self.backup.is_some()
+        self.asks_for_snapshots() || self.standby.is_some() || self.backup.is_some()
+    }
+
+    pub fn asks_for_snapshots(&self) -> bool {
+        self.snapshot_before_upgrade == Some(true)
+    }
+
+    pub fn declines_snapshots(&self) -> bool {
+        self.snapshot_before_upgrade == Some(false)
     }
 
     pub fn has_auto_failover(&self) -> bool {

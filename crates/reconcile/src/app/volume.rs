@@ -3,6 +3,7 @@
 //! Incus applies the keys `initial.uid`, `initial.gid` and `initial.mode` only when it creates a volume. We still
 //! update these keys on each change, so that listing the volumes shows the owner and mode that we last set.
 
+mod count;
 mod relay;
 
 use std::collections::BTreeMap;
@@ -19,6 +20,7 @@ use crate::context::fence::Fence;
 use crate::error::Error;
 use crate::root_disk;
 
+pub(crate) use count::counted_bytes;
 pub(crate) use relay::{sftp_location, used_bytes};
 
 /// The lowest host uid or gid to which Incus maps the ids of a container.

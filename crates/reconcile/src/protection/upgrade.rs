@@ -5,7 +5,7 @@ use domain_fleet::store::failed_upgrades::FailedUpgrades;
 use domain_fleet::store::{AppRecord, Fleet};
 use domain_fleet::unit::Unit;
 use domain_protection::snapshot::must_wait;
-use domain_protection::upgrade::{is_unattended, is_upgrade};
+use domain_protection::upgrade::{self, MAX_DEFAULT_COPY, Reason};
 use domain_spec::app::AppSpec;
 use domain_workloads::rollout::PROBE_INTERVAL;
 use incus::operation::{self, Operation, Progress};
@@ -13,11 +13,13 @@ use tokio::time::sleep;
 
 use super::record;
 use super::snapshot::{self, Subject, log_leftover};
+use crate::app::volume::counted_bytes;
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::store::note;
+use crate::volume_copy::location;
 
 /// Protects the data before `spec` replaces the revision of `before`. The apps of a stack share a snapshot in one `run`.
 pub(crate) async fn prepare(
@@ -28,20 +30,11 @@ pub(crate) async fn prepare(
     run: &str,
 ) -> Result<(), Error> {
     keep_failed(&context.cluster, &spec.name, fleet).await?;
-    let is_declared = is_upgrade(spec, before, fleet);
-    if !is_declared && !is_unattended(spec, before, fleet) {
+    let Some(reason) = upgrade::before_publish(spec, before, fleet) else {
         return Ok(());
-    }
-    for unit in domain_protection::upgrade::units(spec, fleet) {
-        match Box::pin(take_snapshot(context, &unit, run)).await {
-            Err(error) if !is_declared => {
-                tracing::warn!(
-                    "the upgrade goes on without a snapshot: {}",
-                    error.describe()
-                );
-            }
-            result => result?,
-        }
+    };
+    for unit in upgrade::units(spec, fleet) {
+        Box::pin(take_snapshot(context, &unit, run, reason)).await?;
     }
     Ok(())
 }
@@ -58,6 +51,7 @@ pub(crate) async fn before_first_edit(context: &Context, spec: &AppSpec) -> Resu
         context,
         &Unit::of(spec),
         &format!("{} {}", spec.name, record.revision()),
+        Reason::Declared,
     )
     .await
 }
@@ -65,11 +59,8 @@ pub(crate) async fn before_first_edit(context: &Context, spec: &AppSpec) -> Resu
 /// Protects the data of `unit` before an apply runs a job. The apps that this apply upgrades later share the snapshot.
 pub(crate) async fn before_job(context: &Context, unit: &Unit) -> Result<(), Error> {
     let fleet = crate::operation::before_apply(context, unit).await?;
-    if fleet
-        .protection(unit)
-        .is_some_and(|protection| protection.snapshot_before_upgrade)
-    {
-        take_snapshot(context, unit, &context.cluster.run.id).await?;
+    if let Some(reason) = upgrade::before_job(unit, &fleet) {
+        take_snapshot(context, unit, &context.cluster.run.id, reason).await?;
     }
     Ok(())
 }
@@ -102,7 +93,21 @@ async fn switching_instances(cluster: &Cluster) -> Result<Vec<String>, Error> {
         .collect())
 }
 
-async fn take_snapshot(context: &Context, unit: &Unit, run: &str) -> Result<(), Error> {
+/// Fails if a snapshot would copy more than [`MAX_DEFAULT_COPY`].
+async fn check_copy(cluster: &Cluster, unit: &Unit, subject: &Subject) -> Result<(), Error> {
+    let pools = &subject.site.facts.pools;
+    let mut left = MAX_DEFAULT_COPY;
+    for volume in &subject.volumes {
+        if pools.get(&volume.pool).is_some_and(|pool| pool.driver == "dir") {
+            let used = retry_transient(|| counted_bytes(cluster, location(volume), left)).await?;
+            let rest = left.checked_sub(used);
+            left = rest.ok_or_else(|| Error::refused(upgrade::too_large(unit)))?;
+        }
+    }
+    Ok(())
+}
+
+async fn take_snapshot(context: &Context, unit: &Unit, run: &str, reason: Reason) -> Result<(), Error> {
     let subject = loop {
         // The operations come first, so that one that ends in between is not missed.
         let switching = retry_transient(|| switching_instances(&context.cluster)).await?;
@@ -123,6 +128,9 @@ async fn take_snapshot(context: &Context, unit: &Unit, run: &str) -> Result<(), 
             )
             .await?;
     };
+    if reason == Reason::Default {
+        Box::pin(check_copy(&context.cluster, unit, &subject)).await?;
+    }
     let point = subject.point(unit, PointKind::Upgrade);
     record::update(context, unit, |record| {
         record.pending.extend(

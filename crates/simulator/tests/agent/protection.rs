@@ -50,7 +50,7 @@ fn standby(member: Option<&str>) -> Protection {
         ..Standby::new(60)
     };
     Protection {
-        snapshot_before_upgrade: true,
+        snapshot_before_upgrade: Some(true),
         standby: Some(standby),
         ..Protection::default()
     }

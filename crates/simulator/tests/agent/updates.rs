@@ -23,7 +23,7 @@ const INTERVAL: u64 = 60;
 fn auto(name: &str) -> AppSpec {
     let mut spec = as_oci(spec(name, "stable"));
     spec.image.track = Track::Auto;
-    spec.protection.snapshot_before_upgrade = name == "db";
+    spec.protection.snapshot_before_upgrade = (name == "db").then_some(true);
     spec
 }
 

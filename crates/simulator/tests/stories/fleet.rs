@@ -187,7 +187,7 @@ fn keep_root_disk(spec: &mut AppSpec, image: Image) {
 /// Returns the protection that automatic updates of data need.
 pub(crate) fn snapshots() -> Protection {
     Protection {
-        snapshot_before_upgrade: true,
+        snapshot_before_upgrade: Some(true),
         ..Protection::default()
     }
 }

@@ -133,7 +133,7 @@ async fn way_back(cluster: &Cluster, failed: &ApplyError) -> Option<String> {
         .as_ref()?
         .spec
         .as_ref()
-        .filter(|spec| has_failed && (spec.stack.is_some() || spec.protection.is_active()))?;
+        .filter(|spec| has_failed && (spec.stack.is_some() || spec.has_data()))?;
     domain_protection::failed_upgrade::way_back(
         spec,
         &*reconcile::store::read_fleet(cluster).await.ok()?,

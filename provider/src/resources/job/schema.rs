@@ -76,7 +76,7 @@ fn of_container(attribute: Attribute) -> Option<Attribute> {
         "stack" => (
             &[],
             "The name of a `homelab_stack`. The job then runs on the stack's member, reaches its `generic-exclusive` apps by name, and \
-             can mount its volumes. With the stack's `snapshot_before_upgrade`, the apply takes a snapshot before it runs the job.",
+             can mount its volumes. The apply takes a snapshot of them before it runs the job, unless the stack has `snapshot_before_upgrade = false`.",
         ),
         "secrets_wo" => return Some(attribute),
         "secrets_wo_version" => (

@@ -127,7 +127,7 @@ pub fn way_back(spec: &JobSpec, fleet: &Fleet) -> Option<String> {
     let unit = fleet.unit_of_job(spec)?;
     fleet
         .protection(&unit)
-        .filter(|one| one.snapshot_before_upgrade)?;
+        .filter(|one| !one.declines_snapshots())?;
     let point = fleet.data_of(&unit)?.before_upgrade.as_ref()?;
     Some(format!(
         "If the job has damaged the data, run `homelabctl restore {} {point}`.",

@@ -167,7 +167,7 @@ impl AppSpec {
                 plain("image.track"),
             ),
             (
-                self.protection.snapshot_before_upgrade,
+                self.protection.asks_for_snapshots(),
                 plain("snapshot_before_upgrade"),
             ),
             (self.protection.standby.is_some(), plain("standby")),

@@ -75,7 +75,7 @@ impl DeclaredProtection {
             .iter()
             .filter(|(_, flag)| flag.known() == Some(&false));
         let protection = Protection {
-            snapshot_before_upgrade: parse::flag(&self.snapshot_before_upgrade)?,
+            snapshot_before_upgrade: self.snapshot_before_upgrade.optional(|flag| Some(*flag))?,
             standby: standby?,
             backup: backup?,
             excluded: excluded.map(|(name, _)| name.clone()).collect(),

@@ -48,7 +48,7 @@ async fn with_armed_stack() -> Site {
 fn the_snapshot_from_before_a_failed_migration_outlasts_further_attempts() {
     play(async {
         let protection = Protection {
-            snapshot_before_upgrade: true,
+            snapshot_before_upgrade: Some(true),
             ..Protection::default()
         };
         let site = with_stack(protection).await;

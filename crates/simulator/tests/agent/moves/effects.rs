@@ -20,7 +20,7 @@ async fn dry_run(site: &Site, to: &str) -> String {
 #[tokio::test(start_paused = true)]
 async fn a_move_names_the_root_disk_and_the_snapshots_that_it_deletes() {
     let (site, mut app) = (Site::with(&[]).await, pinned("db", "m1"));
-    app.protection.snapshot_before_upgrade = true;
+    app.protection.snapshot_before_upgrade = Some(true);
     for image in ["v1", "v2"] {
         app.image = spec("db", image).image;
         site.apply(&app).await.expect("an app");

@@ -16,7 +16,7 @@ const FREEZE_TIME: Duration = seconds(10);
 
 fn with_file(text: &str) -> AppSpec {
     let mut spec = protected("v1");
-    spec.protection.snapshot_before_upgrade = false;
+    spec.protection.snapshot_before_upgrade = Some(false);
     let file = File {
         reload: Some(Reload::Command(vec!["true".to_owned()])),
         write_once: false,

@@ -17,7 +17,7 @@ use crate::site::{ApplyOptions, Site, seconds, spec};
 
 pub(super) fn snapshots() -> Protection {
     Protection {
-        snapshot_before_upgrade: true,
+        snapshot_before_upgrade: Some(true),
         ..Protection::default()
     }
 }

@@ -1,40 +1,30 @@
 //! Tests which snapshots and images an upgrade leaves for the way back.
 
 use domain_fleet::data::point::PointKind;
-use domain_fleet::store::sync::{Pending, PendingState, SyncRecord};
 use domain_fleet::unit::Unit;
 use domain_spec::app::AppType::GenericExclusive;
-use reconcile::context::clock;
-use reconcile::store::sync;
 use simulator::server::Driver;
 use tokio::time::sleep;
 
 use super::restore::{restore, snapshots};
 use super::{db, protected, with_copy};
 use crate::fixtures::stacks::{app, apply_protected_stack};
-use crate::site::{Site, seconds};
+use crate::site::{Site, seconds, spec};
 
 #[tokio::test(start_paused = true)]
-async fn a_sync_takes_a_snapshot_although_none_is_declared() {
+async fn a_new_image_gets_a_snapshot_unless_the_app_declines() {
     let site = Site::with(&["db"]).await;
-    site.deploy("db", "v2").await;
-    assert_eq!(site.points(&db(), PointKind::Upgrade).await, []);
-    let pending = Pending {
-        commit: "1a2b".to_owned(),
-        state: PendingState::Applying,
-        reason: String::new(),
-        since: clock::now(),
-        planned_at: clock::now(),
-    };
-    let record = SyncRecord {
-        pending: Some(pending),
-        ..SyncRecord::default()
-    };
-    sync::write(&site.cluster, "home", &record)
-        .await
-        .expect("a record");
-    site.deploy("db", "v1").await;
-    assert_eq!(site.points(&db(), PointKind::Upgrade).await.len(), 1);
+    let mut counts = Vec::new();
+    for (image, setting) in [("v1", None), ("v2", None), ("v1", Some(false))] {
+        let mut spec = spec("db", image);
+        spec.protection.snapshot_before_upgrade = setting;
+        let config = &mut spec.workload.config;
+        config.insert("environment.LEVEL".to_owned(), "debug".to_owned());
+        let applied = Site::apply_in(site.provider(None), spec, Default::default());
+        applied.await.expect("a change");
+        counts.push(site.points(&db(), PointKind::Upgrade).await.len());
+    }
+    assert_eq!(counts, [0, 1, 1]);
 }
 
 #[tokio::test(start_paused = true)]

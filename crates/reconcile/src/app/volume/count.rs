@@ -1,0 +1,65 @@
+//! Counts the data of a volume. In a `dir` pool without project quotas, Incus doesn't know its size.
+
+use std::collections::BTreeMap;
+
+use domain_fleet::root_disk::carrier::is_root_disk;
+use incus::storage::volume;
+use incus::{file, instance};
+use russh_sftp::client::SftpSession;
+
+use super::{Location, used_bytes};
+use crate::cluster::Cluster;
+use crate::error::Error;
+
+/// What each file takes at least. This also limits the time of a count.
+const BLOCK: u64 = 4096;
+
+/// Returns how many bytes a volume uses, or some number above `limit`. It sees the files that a running container mounts.
+pub(crate) async fn counted_bytes(
+    cluster: &Cluster,
+    at: Location<'_>,
+    limit: u64,
+) -> Result<u64, Error> {
+    // Some versions of Incus answer with an error instead of 0.
+    let mut bytes = used_bytes(cluster, at).await.unwrap_or(0);
+    if bytes > 0 || is_root_disk(at.name) {
+        return Ok(bytes);
+    }
+    let (client, project) = (&cluster.client, &cluster.project);
+    let seen = client
+        .send(at.aim(volume::get(project, at.pool, at.name)))
+        .await?;
+    // A source may be a folder of the volume.
+    let mut mounts = BTreeMap::new();
+    for name in seen.instances(project) {
+        let instance = client.send(instance::get(project, name)).await?;
+        if instance.location != seen.location || instance.r#type != "container" {
+            continue;
+        }
+        for mut disk in instance.expanded_devices.unwrap_or_default().into_values() {
+            if let (Some(source), Some(path)) = (disk.remove("source"), disk.remove("path"))
+                && source.split('/').next() == Some(at.name)
+                && instance.status == "Running"
+            {
+                mounts.insert(source, (name, path));
+            }
+        }
+    }
+    for (instance, path) in mounts.into_values() {
+        let stream = client.open_stream(file::sftp(project, instance)).await?;
+        let session = SftpSession::new(stream).await.map_err(|error| {
+            Error::refused(format!("can't read the files of {instance}: {error}"))
+        })?;
+        let mut folders = vec![path];
+        while let Some(folder) = folders.pop().filter(|_| bytes <= limit) {
+            // The app may have deleted the folder meanwhile.
+            for entry in session.read_dir(&folder).await.into_iter().flatten() {
+                bytes = bytes.saturating_add(entry.metadata().len().max(BLOCK));
+                if entry.file_type().is_dir() {
+                    folders.push(format!("{folder}/{}", entry.file_name()));
+                }
+            }
+        }
+    }
+    Ok(bytes)
+}

@@ -1,14 +1,15 @@
 //! Records the snapshots before upgrades.
 
 use crate::data::DataRecord;
-use crate::data::point::Point;
+use crate::data::point::{Point, PointKind};
 use crate::store::{Fleet, Progress};
 use crate::unit::Unit;
 
 pub const KEPT_UPGRADES: usize = 3;
 
 impl DataRecord {
-    /// Adds the snapshot of the apply `run`. The one before a failed upgrade stays until an upgrade succeeds.
+    /// Adds the snapshot of the apply `run`. The one before a failed upgrade stays until an upgrade succeeds, and
+    /// each app keeps the newest one with its previous image.
     pub fn add_upgrade(&mut self, point: Point, run: &str, fleet: &Fleet, unit: &Unit) {
         let is_settled = !fleet.has_unfinished_job(unit)
             && unit.apps(fleet).iter().all(|app| {
@@ -23,10 +24,15 @@ impl DataRecord {
         self.upgrade_run = Some(run.to_owned());
         let before_upgrade = self.before_upgrade.clone();
         let failed = fleet.before_failed_upgrades(unit).map(|point| &point.id);
-        self.add_point(
-            point,
-            KEPT_UPGRADES,
-            &Vec::from_iter(failed.chain(&before_upgrade)),
-        );
+        let before_images = Vec::from_iter(point.images.iter().filter_map(|(app, image)| {
+            let had_other = |old: &&Point| {
+                let before = old.images.get(app);
+                before.is_some_and(|before| before.digest != image.digest)
+            };
+            let newest = self.newest(PointKind::Upgrade).find(had_other);
+            newest.map(|old| old.id.clone())
+        }));
+        let kept = Vec::from_iter(failed.chain(&before_upgrade).chain(&before_images));
+        self.add_point(point, KEPT_UPGRADES, &kept);
     }
 }

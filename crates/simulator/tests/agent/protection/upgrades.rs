@@ -47,6 +47,26 @@ async fn later_changes_never_displace_the_snapshot_before_a_failed_upgrade() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn small_changes_never_displace_the_snapshot_with_the_previous_image() {
+    let site = with_copy(Driver::Zfs).await;
+    site.apply(&protected("v2")).await.expect("an upgrade");
+    site.write(2);
+    for number in 0..5 {
+        let mut spec = protected("v2");
+        let config = &mut spec.workload.config;
+        config.insert("environment.NUMBER".to_owned(), number.to_string());
+        let applied = Site::apply_in(site.provider(None), spec, Default::default());
+        applied.await.expect("a change");
+    }
+    let mut points = site.points(&db(), PointKind::Upgrade).await;
+    assert_eq!(points.len(), 4);
+    restore(&site, &points.pop().expect("a snapshot"))
+        .await
+        .expect("a restore");
+    assert_eq!(site.records(), [1]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_standby_gets_each_new_image_once() {
     let site = with_copy(Driver::Zfs).await;
     site.apply(&protected("v2")).await.expect("an upgrade");

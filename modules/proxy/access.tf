@@ -110,9 +110,7 @@ locals {
 
   trusted_proxies = distinct(flatten([for one in var.trusted_proxies : lookup(local.networks, one, [one])]))
 
-  # Any other site gets its certificate through a port that is open to the internet.
-  default_allow = { for host in keys(var.sites) : host => local.has_private_name[host] || local.certificates[host] != null ? ["lan"] : ["everyone"] }
-  allow         = { for host, default in local.default_allow : host => try(var.access[host].allow, null) == null ? tolist(default) : tolist(var.access[host].allow) }
+  allow = { for host in keys(var.sites) : host => try(var.access[host].allow, null) == null ? tolist(["lan"]) : tolist(var.access[host].allow) }
 
   unknown_hosts = setsubtract(concat(keys(var.access), keys(var.upstream_tls)), keys(var.sites))
   unknown_networks = flatten([
@@ -141,20 +139,6 @@ locals {
       [for key, auth in site : "after forward_auth" if key == "forward_auth" ? auth != null : false],
     )
   })
-
-  hosts_with_allow  = flatten([for host, site in var.access : [for key, allow in site : host if key == "allow" ? allow != null : false]])
-  public_by_default = [for host, allow in local.default_allow : host if contains(allow, "everyone") && !contains(local.hosts_with_allow, host)]
-}
-
-check "public_sites" {
-  assert {
-    condition = length(local.public_by_default) == 0
-    error_message = join("\n", concat(
-      ["These sites are open to the internet, because they have no `allow`. Add it in `access`, with \"lan\" or \"everyone\":", ""],
-      # A sensitive `access` would hide the message, which has only host names.
-      [for host in nonsensitive(sensitive(local.public_by_default)) : "  ${jsonencode(host)} = { allow = [\"lan\"] }"],
-    ))
-  }
 }
 
 # This only shows the sites in the plan. The Caddyfile can't, because one unknown endpoint makes all of it unknown.

@@ -51,7 +51,7 @@ variable "dns_secrets" {
 
   validation {
     condition     = var.dns_secrets == null || var.dns != null
-    error_message = "`dns_secrets` needs `dns`. Without `dns`, a site with a public name is open to everyone, unless it has `allow` in `access`."
+    error_message = "`dns_secrets` needs `dns`. Set `dns`, or remove `dns_secrets`."
   }
 }
 
@@ -109,7 +109,7 @@ locals {
 check "each_domain_has_a_site" {
   assert {
     condition     = length(local.unused_domains) == 0
-    error_message = "No site uses the certificate for ${jsonencode(local.unused_domains)} in `dns.domains`. A site that no entry covers is open to everyone by default. For the names below a domain, write \"*.home.example.org\"."
+    error_message = "No site uses the certificate for ${jsonencode(local.unused_domains)} in `dns.domains`. For the names below a domain, write \"*.home.example.org\"."
   }
 }
 

@@ -26,20 +26,17 @@ run "a_public_name_uses_the_default_authorities" {
   }
 }
 
-run "a_site_that_is_public_only_by_default_gets_a_warning" {
+run "a_public_name_answers_only_the_lan_by_default" {
   command = plan
 
   variables {
-    sites  = { "a.example.org" = [], "b.example.org" = [], "c.home.arpa" = [] }
-    access = { "b.example.org" = { allow = ["lan"] } }
+    sites = { "a.example.org" = [] }
   }
 
   assert {
-    condition     = join(" ", local.public_by_default) == "a.example.org"
-    error_message = "The warning names other sites."
+    condition     = terraform_data.sites.input["a.example.org"] == "open to lan" && strcontains(local.caddyfile, "respond @denied 403")
+    error_message = "The site is open to everyone."
   }
-
-  expect_failures = [check.public_sites]
 }
 
 run "a_private_name_without_endpoints" {
@@ -50,7 +47,7 @@ run "a_private_name_without_endpoints" {
   }
 
   assert {
-    condition     = can(regex("wiki.home.arpa {\n\ttls internal\n\troute {\n\t\t@denied not remote_ip .*100.64.0.0/10.*\n\t\trespond @denied 403\n\t\trespond 503\n", local.caddyfile))
+    condition     = can(regex("wiki.home.arpa {\n\ttls internal\n\troute {\n\t\t@denied not remote_ip .*100.64.0.0/10.*\n\t\trespond @denied 403\n(?s:.*)\t\trespond 503\n", local.caddyfile))
     error_message = "Caddy doesn't sign the certificate itself, admits everyone, or doesn't answer with status 503."
   }
 }
@@ -113,15 +110,13 @@ run "a_site_of_the_dns_challenge_is_private_and_its_stack_has_the_standby" {
     error_message = "The site lacks the wildcard certificate, or is public."
   }
   assert {
-    condition     = local.certificates["b.c.example.org"] == null && local.access["b.c.example.org"].ranges == null
+    condition     = local.certificates["b.c.example.org"] == null
     error_message = "A wildcard stands for more than one label."
   }
   assert {
     condition     = homelab_stack.this[0].standby.every == "5m" && homelab_app.this.standby == null
     error_message = "The stack doesn't have the standby."
   }
-
-  expect_failures = [check.public_sites]
 }
 
 run "a_domain_without_its_wildcard" {
@@ -472,13 +467,11 @@ run "the_plan_shows_who_may_open_each_site_and_no_hash" {
   }
 
   assert {
-    condition     = terraform_data.sites.input == { "a.home.arpa" = "open to lan", "b.example.org" = "open to everyone, with the password of anna" }
+    condition     = terraform_data.sites.input == { "a.home.arpa" = "open to lan", "b.example.org" = "open to lan, with the password of anna" }
     error_message = "The plan shows other sites or other visitors."
   }
   assert {
     condition     = issensitive(local.caddyfile) && !issensitive(terraform_data.sites.input["b.example.org"])
     error_message = "The plan shows the hash, or hides the site."
   }
-
-  expect_failures = [check.public_sites]
 }

@@ -56,6 +56,11 @@ pub(super) fn run(context: &Context) -> Result<()> {
     let outside = format!("--interface {PUBLIC_CLIENT} -H 'X-Forwarded-For: 10.99.0.9'");
     site.deploy(&hcl("[]"))?;
     site.expect_status("chat.home.arpa", &outside, "403")?;
+    // A tunnel that is not trusted connects from the LAN.
+    for header in ["X-Forwarded-For: 203.0.113.9", "Forwarded: for=203.0.113.9", "CF-Connecting-IP: 203.0.113.9"] {
+        site.expect_status("private.home.arpa", &format!("-H '{header}'"), "403")?;
+    }
+    site.expect_status("private.home.arpa", "", "200")?;
     site.declare(&hcl(r#"["lan"]"#))?;
     site.sh(APPLY_BESIDE_A_WEBSOCKET)?;
 

@@ -316,8 +316,7 @@ module "proxy" {{
         .says(
             r#""a.home.arpa" = "open to everyone, with the password of anna, after forward_auth""#,
         )?
-        .says(r#""b.example.org" = "open to everyone""#)?
-        .says(r#""b.example.org" = { allow = ["lan"] }"#)?;
+        .says(r#""b.example.org" = "open to lan""#)?;
     for endpoints in [r#"["a:80", "a:81"]"#, r#"["a:53/udp", "a:80"]"#] {
         plan(endpoints)?
             .failed()?

@@ -60,7 +60,7 @@ impl Direct {
             (
                 "proxy_sites",
                 self.open,
-                "Without an entry in `access`, the module opens a public host name to everyone.",
+                "Without an entry in `access`, the module opens a site only to the LAN.",
             ),
             (
                 "restricted_sites",

@@ -59,7 +59,9 @@ fn run(context: &Context) -> Result<()> {
             "Skipped encryption.tf",
             "Wrote agent.tf",
         ])?;
-    workspace.shell(r#"tofu fmt -check agent.tf providers.tf && grep -F 'hosts = ["' agent.tf"#)?.succeeded()?;
+    workspace
+        .shell(r#"tofu fmt -check agent.tf providers.tf && grep -F 'hosts = ["' agent.tf"#)?
+        .succeeded()?;
     workspace.write("modules/proxy/main.tf", "mine")?;
     workspace.shell("rm agent.tf; $CTL init; $CTL init --module proxy --module nats; test -f modules/nats/main.tf")?.succeeded()?;
     ensure!(

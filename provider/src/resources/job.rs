@@ -18,7 +18,6 @@ use tfplugin::{
     Plan, ReadRequest, ReadState, Resource, Schema, Severity, UpdateRequest, Value,
 };
 
-use super::app;
 use crate::diagnose;
 use crate::session::{NoCluster, Session};
 use model::{Private, name_of};

@@ -21,8 +21,8 @@ use tfplugin::{
 };
 
 use super::deposed::Deposed;
+use super::lost_volumes;
 use super::unfinished::Unfinished;
-use super::{lost_volumes};
 use crate::session::{NoCluster, Session};
 use crate::{diagnose, strict};
 use model::{Private, name_of};

@@ -132,7 +132,8 @@ fn to_expression(json: Json) -> Expression {
     match json {
         Json::Array(list) => Expression::Array(list.into_iter().map(to_expression).collect()),
         Json::Object(map) => {
-            let entry = |(key, value): (String, Json)| (Expression::from(key), to_expression(value));
+            let entry =
+                |(key, value): (String, Json)| (Expression::from(key), to_expression(value));
             Expression::Object(map.into_iter().map(entry).collect())
         }
         _ => Expression::null(),

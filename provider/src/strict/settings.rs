@@ -65,7 +65,9 @@ impl Guarded {
         if !self.session.strict.is_on() {
             return warnings;
         }
-        let refuse = |warning| Rule::UnappliedSecret.refuse(warning, "It changes nothing else in this resource.");
+        let refuse = |warning| {
+            Rule::UnappliedSecret.refuse(warning, "It changes nothing else in this resource.")
+        };
         warnings.into_iter().map(refuse).collect()
     }
 

@@ -76,9 +76,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
         .says("App player starts at once")?;
     shell.run("homelabctl start media")?;
     shell
-        .run(&format!(
-            "{before}player:/etc/prometheus"
-        ))?
+        .run(&format!("{before}player:/etc/prometheus"))?
         .says_not("To undo")?;
     shell.run("homelabctl cp --replace --yes library viewer:/library; homelabctl cp --replace --yes films player:/films")?;
     shell

@@ -27,7 +27,9 @@ const ALL: [&str; 3] = ["m1", "m2", "m3"];
 
 fn declare(site: &Site, members: &[&str], more: &str, app: &App) -> Result<()> {
     let endpoints: Vec<String> = site.lab.members().iter().map(Member::https).collect();
-    let provider = format!("provider \"homelab\" {{\n  strict = false\n  endpoints = {endpoints:?}\n{CLIENT}}}\n");
+    let provider = format!(
+        "provider \"homelab\" {{\n  strict = false\n  endpoints = {endpoints:?}\n{CLIENT}}}\n"
+    );
     let adoption = ADOPTION.replace("MEMBERS", &format!("{members:?}"));
     site.workspace
         .main(&format!("{provider}{adoption}{more}}}\n{}", app.hcl()))

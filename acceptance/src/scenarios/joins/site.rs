@@ -153,8 +153,9 @@ impl Site {
     pub(crate) fn text(&self, through: &[&str], members: &[MemberConfig]) -> Result<String> {
         let endpoint = |name: &&str| Ok(self.lab.member(name)?.https());
         let endpoints = through.iter().map(endpoint).collect::<Result<Vec<_>>>()?;
-        let mut text =
-            format!("provider \"homelab\" {{\n  strict = false\n  endpoints = {endpoints:?}\n{CLIENT}}}\n");
+        let mut text = format!(
+            "provider \"homelab\" {{\n  strict = false\n  endpoints = {endpoints:?}\n{CLIENT}}}\n"
+        );
         for MemberConfig {
             name,
             at,

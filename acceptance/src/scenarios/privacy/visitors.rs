@@ -57,7 +57,11 @@ pub(super) fn run(context: &Context) -> Result<()> {
     site.deploy(&hcl("[]"))?;
     site.expect_status("chat.home.arpa", &outside, "403")?;
     // A tunnel that is not trusted connects from the LAN.
-    for header in ["X-Forwarded-For: 203.0.113.9", "Forwarded: for=203.0.113.9", "CF-Connecting-IP: 203.0.113.9"] {
+    for header in [
+        "X-Forwarded-For: 203.0.113.9",
+        "Forwarded: for=203.0.113.9",
+        "CF-Connecting-IP: 203.0.113.9",
+    ] {
         site.expect_status("private.home.arpa", &format!("-H '{header}'"), "403")?;
     }
     site.expect_status("private.home.arpa", "", "200")?;

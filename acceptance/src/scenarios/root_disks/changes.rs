@@ -120,9 +120,7 @@ pub(super) fn imported_container(context: &Context) -> Result<()> {
         .succeeded()?
         .says("incus delete homelab-disk-")?;
 
-    let strict = site
-        .block()
-        .replace(crate::scenarios::NOT_STRICT, "");
+    let strict = site.block().replace(crate::scenarios::NOT_STRICT, "");
     site.workspace
         .main(&(strict + &machine.hcl().replace("root_disk", "# root_disk")))?;
     site.workspace

@@ -40,9 +40,10 @@ pub(super) fn with_agent(context: &Context) -> Result<()> {
     let more =
         format!("{VOLUME}root_disk = {{ keep = false }}\nsecrets_wo = {{ TOKEN = \"{SECRET}\" }}");
     let apply = |is_strict: bool, image: &str, health: &str| {
-        let provider = site
-            .block()
-            .replace(crate::scenarios::NOT_STRICT, &format!("  strict = {is_strict}\n"));
+        let provider = site.block().replace(
+            crate::scenarios::NOT_STRICT,
+            &format!("  strict = {is_strict}\n"),
+        );
         site.workspace
             .main(&(provider + &quick_agent() + &machine(image, &devices, health, &more)))?;
         site.workspace.apply()

@@ -9,7 +9,6 @@ use super::app::{App, host_label};
 use super::context::Context;
 use super::network::Existing;
 use crate::hcl::{Expr, Object};
-use crate::report::Location;
 
 /// What the caller has read from the cluster and the registries.
 #[derive(Debug, Default)]

@@ -98,7 +98,10 @@ async fn check_copy(cluster: &Cluster, unit: &Unit, subject: &Subject) -> Result
     let pools = &subject.site.facts.pools;
     let mut left = MAX_DEFAULT_COPY;
     for volume in &subject.volumes {
-        if pools.get(&volume.pool).is_some_and(|pool| pool.driver == "dir") {
+        if pools
+            .get(&volume.pool)
+            .is_some_and(|pool| pool.driver == "dir")
+        {
             let used = retry_transient(|| counted_bytes(cluster, location(volume), left)).await?;
             let rest = left.checked_sub(used);
             left = rest.ok_or_else(|| Error::refused(upgrade::too_large(unit)))?;
@@ -107,7 +110,12 @@ async fn check_copy(cluster: &Cluster, unit: &Unit, subject: &Subject) -> Result
     Ok(())
 }
 
-async fn take_snapshot(context: &Context, unit: &Unit, run: &str, reason: Reason) -> Result<(), Error> {
+async fn take_snapshot(
+    context: &Context,
+    unit: &Unit,
+    run: &str,
+    reason: Reason,
+) -> Result<(), Error> {
     let subject = loop {
         // The operations come first, so that one that ends in between is not missed.
         let switching = retry_transient(|| switching_instances(&context.cluster)).await?;

@@ -137,7 +137,12 @@ impl Reporter {
         let status = &mut self.status;
         (status.member, status.is_acting, status.passes) =
             (pass.own.member.clone(), is_acting, status.passes + 1);
-        status.hosts = settings.and_then(|one| one.status_hosts.clone());
+        let declared = settings.and_then(|one| one.status_hosts.clone());
+        status.hosts = declared.or_else(|| {
+            let members = view.members.iter().map(|one| one.name.clone());
+            let own = [status.member.clone(), "localhost".to_owned()];
+            Some(members.chain(own).collect())
+        });
         (status.read_error, status.fleet) = (None, fleet);
         self.page.configure(cluster, view, pass, port);
         self.page.show(&self.status);

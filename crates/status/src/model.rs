@@ -27,7 +27,7 @@ pub struct AgentStatus {
     /// Sampled once a minute.
     #[serde(default)]
     pub usage: domain_automation::usage::Usage,
-    /// The declared host names of the page.
+    /// The host names of the page. `None` until the agent has read the fleet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hosts: Option<Vec<String>>,
 }

@@ -41,8 +41,8 @@ Attribute::single("notify_wo", receiver_attributes()).optional().write_only().de
 Attribute::number("notify_wo_version").optional().validate(validate_whole).describe("The version of `notify_wo`: raise this number when one of its values changes."),
 Attribute::single("status_page", [Attribute::number("port").optional().validate(validate_whole).describe("The port on every address of each member; `9440` if unset."),
             Attribute::list("hosts", Type::String).optional().validate(validate_no_nulls).describe(
-                "The host names to which the page answers, besides IP addresses; `[]` for addresses only. If unset, it answers to all names, so a web \
-                 page whose name resolves to a member can read it.",
+                "The host names to which the page answers, besides IP addresses; `[]` for addresses only. If unset, those are the \
+                 names of the members and `localhost`.",
             )]).optional().describe(
             "Makes every member serve a status page, `/status.json` and `/metrics`; type `agent` only. Everyone who \
              reaches the port can read them, without a login."),

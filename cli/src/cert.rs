@@ -11,6 +11,8 @@ use std::time::{Duration, SystemTime};
 use incus::certificate::{self, CertificateSpec, GeneratedCertificate, SelfSignedError};
 use jiff::Timestamp;
 
+use crate::gitignore;
+
 /// The certificates to create. `joiner` yields `joiner.crt` and `joiner.key`, with a common name such as `home-joiner`.
 const CERTIFICATES: [&str; 2] = ["break-glass", "joiner"];
 /// The maximum length of a common name in X.509 (`ub-common-name` in RFC 5280).
@@ -106,7 +108,7 @@ fn create_at(new: &New, now: SystemTime) -> Result<String, CertError> {
         ));
         pairs.push(pair);
     }
-    report.push_str("Keep the .key files secret. Use the .crt files in your seeds.");
+    report.push_str("Keep the .key files secret. The .gitignore beside them keeps them out of git. Use the .crt files in your seeds.");
 
     let mut builder = DirBuilder::new();
     #[cfg(unix)]
@@ -114,6 +116,10 @@ fn create_at(new: &New, now: SystemTime) -> Result<String, CertError> {
     let made = builder.recursive(true).create(folder);
     made.map_err(|source| CertError::Folder {
         folder: folder.clone(),
+        source,
+    })?;
+    gitignore::add(folder, "*.key\n").map_err(|source| CertError::Write {
+        path: folder.join(gitignore::FILE),
         source,
     })?;
     let mut written: Vec<&Path> = Vec::new();
@@ -207,6 +213,8 @@ mod tests {
         let home = tempfile::tempdir().expect("a folder");
         let folder = home.path().join("keys/home");
         let report = new(&wanted(&folder)).expect("certificates");
+        let ignored = fs::read_to_string(folder.join(gitignore::FILE)).expect("a file");
+        assert_eq!(ignored, "*.key\n");
         let mut fingerprints = Vec::new();
         for kind in CERTIFICATES {
             let path = |ending| folder.join(format!("{kind}.{ending}"));

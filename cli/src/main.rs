@@ -6,6 +6,7 @@ mod cert;
 mod completion;
 mod convert;
 mod fleet;
+mod gitignore;
 mod help;
 mod image;
 mod new_files;

@@ -65,8 +65,12 @@ fn run(context: &Context) -> Result<()> {
     workspace.write("modules/proxy/main.tf", "mine")?;
     workspace.shell("rm agent.tf; $CTL init; $CTL init --module proxy --module nats; test -f modules/nats/main.tf")?.succeeded()?;
     ensure!(
-        [".gitignore", "modules/proxy/main.tf", "agent.tf"].map(read) == ["mine", "mine", ""],
+        ["modules/proxy/main.tf", "agent.tf"].map(read) == ["mine", ""],
         "init has changed a file"
+    );
+    ensure!(
+        read(".gitignore").starts_with("mine\n.terraform/\n*.tfstate\n"),
+        "git would get the state"
     );
     workspace
         .shell("$CTL init --upgrade; grep -x mine modules/proxy.old/main.tf; test -f modules/proxy/dns.tf")?

@@ -15,7 +15,7 @@ use super::Result;
 use super::connection::Connection;
 use crate::output::plain;
 use crate::secret::{MIN_PASSPHRASE_BYTES, PASSPHRASE_VARIABLE};
-use crate::{new_files, project};
+use crate::{project};
 use modules::Module;
 use scaffold::{ENCRYPTION_FILE, Scaffold};
 
@@ -79,12 +79,7 @@ pub(super) async fn run(args: Init) -> Result<String> {
     modules
         .into_iter()
         .for_each(|module| scaffold.add_module(module));
-    new_files::write(&Vec::from_iter(
-        scaffold
-            .files
-            .iter()
-            .map(|(path, text)| (path.into(), text.as_bytes())),
-    ))?;
+    scaffold.write()?;
     advice.insert(0, scaffold.lines.join("\n"));
     Ok(advice.join("\n\n"))
 }

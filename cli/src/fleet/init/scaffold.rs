@@ -8,7 +8,9 @@ use convert::quote;
 
 use super::discover::{Agent, Target};
 use super::modules::Module;
+use crate::fleet::Result;
 use crate::project::{self, ClusterConfig};
+use crate::{gitignore, new_files};
 
 pub(super) const ENCRYPTION_FILE: &str = "encryption.tf";
 
@@ -18,6 +20,7 @@ pub(super) struct Scaffold {
     pub(super) files: Vec<(String, String)>,
     /// What the user reads about each file and module.
     pub(super) lines: Vec<String>,
+    has_project: bool,
 }
 
 impl Scaffold {
@@ -49,14 +52,31 @@ impl Scaffold {
         let config = serde_json::to_string_pretty(&target.config)? + "\n";
         for (name, purpose, text, obstacle) in [
             ("versions.tf", "the source of the provider", include_str!("versions.tf"), has(&["required_providers"]).then_some("you have `required_providers`. It needs `homelab = { source = \"homelab-ops/homelab\" }`")),
-            ("providers.tf", "the provider block, which reads homelab.json", &provider(&target.config)?, has(&["provider", "homelab"]).then_some("you have a provider block. Add `strict = true` to it, and check that homelab.json names the same cluster")),
+            ("providers.tf", "the provider block, which reads homelab.json", &provider(&target.config)?, has(&["provider", "homelab"]).then_some("you have a provider block. Check that homelab.json names the same cluster")),
             ("agent.tf", "the agent, with its status page on port 9440", &agent(target), no_agent),
             (ENCRYPTION_FILE, "the encryption of the state", include_str!("encryption.tf"), declared(has(&["encryption"])).or(plain_state)),
             ("backup_settings.tf", "the backups of converted apps, which are still off", include_str!("backup_settings.tf"), declared(has_backup)),
-            (".gitignore", "keeps the state and private keys out of git", include_str!("gitignore"), exists(".gitignore").then_some("it exists. Make sure that it lists .terraform/, *.tfstate* and your private keys")),
             (project::FILE, "the cluster, for OpenTofu and homelabctl", &config, None),
         ] {
             self.add(name, purpose, obstacle, [(name.to_owned(), text.to_owned())]);
+        }
+        self.has_project = true;
+        Ok(())
+    }
+
+    /// Writes all files, and completes the `.gitignore` of a project.
+    pub(super) fn write(&mut self) -> Result<()> {
+        let files = self.files.iter();
+        let files = Vec::from_iter(files.map(|(path, text)| (path.into(), text.as_bytes())));
+        new_files::write(&files)?;
+        let name = gitignore::FILE;
+        if self.has_project
+            && gitignore::add(Path::new(""), include_str!("gitignore"))
+                .map_err(|error| format!("{name} can't be written: {error}"))?
+        {
+            self.lines.push(format!(
+                "Wrote {name:19} keeps the state and private keys out of git"
+            ));
         }
         Ok(())
     }

@@ -3,6 +3,9 @@ locals {
   homelab_file = "${path.module}/homelab.json"
   homelab      = jsondecode(fileexists(local.homelab_file) ? trimprefix(file(local.homelab_file), "\ufeff") : local.homelab_fallback)
 
+  homelab_keys         = ["remote", "endpoints", "server_fingerprints", "client_certificate_file", "client_key_file", "project", "fleet_project"]
+  homelab_unknown_keys = setsubtract(keys(local.homelab), local.homelab_keys)
+
   # Only a clone without that file uses this connection, which `homelabctl init` has found.
   homelab_fallback = "{}"
 }
@@ -11,6 +14,16 @@ check "homelab_file" {
   assert {
     condition     = fileexists(local.homelab_file)
     error_message = "homelab.json is missing, so the provider uses the connection in providers.tf, which may be outdated. Restore the file, and commit it."
+  }
+}
+
+output "homelab_file" {
+  description = "This has no value. It stops a plan that would ignore a key of homelab.json."
+  value       = null
+
+  precondition {
+    condition     = length(local.homelab_unknown_keys) == 0
+    error_message = "homelab.json has unknown keys: ${join(", ", local.homelab_unknown_keys)}. Expected ${join(", ", local.homelab_keys)}."
   }
 }
 

@@ -3,6 +3,7 @@
 mod configuration;
 mod import;
 mod input;
+mod prompt;
 mod store;
 
 use std::error::Error;

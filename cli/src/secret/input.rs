@@ -7,7 +7,7 @@ use std::path::Path;
 use console::Term;
 use secrets::{MAX_VALUE_BYTES, Passphrase};
 
-use super::{FILE, Result};
+use super::{FILE, Result, prompt};
 
 pub(crate) const PASSPHRASE_VARIABLE: &str = "TF_VAR_state_key";
 pub(super) const OLD_PASSPHRASE_VARIABLE: &str = "TF_VAR_old_state_key";
@@ -68,7 +68,12 @@ fn ask(question: &str) -> io::Result<String> {
 pub(super) fn value(name: &str) -> Result<String> {
     let mut bytes = Vec::new();
     if io::stdin().is_terminal() {
-        bytes = ask(&format!("Value of {name}"))?.into_bytes();
+        bytes = prompt::read_line(&format!("Value of {name}"))?.ok_or_else(|| {
+            format!(
+                "the value has several lines, or is too long for the prompt, so nothing was changed. Save it in a file, \
+                 and run `homelabctl secret set {name} <FILE`"
+            )
+        })?;
     } else {
         io::stdin()
             .take(MAX_VALUE_BYTES as u64 + 1)

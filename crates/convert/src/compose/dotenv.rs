@@ -41,6 +41,7 @@ pub(super) fn parse(
     context: &mut Context<'_>,
 ) -> Result<Vec<Pair>> {
     context.charge(text.len(), file)?;
+    context.variables.add_env_file(file);
     let (mut pairs, mut local) = (Vec::new(), Scope::new());
     let (mut rest, mut number) = (text, 1);
     while !rest.is_empty() {

@@ -143,6 +143,7 @@ pub(super) fn conceal(environments: &mut [Vec<Pair>], context: &mut Context<'_>)
                 location,
                 &mut context.variables,
             );
+            *value = context.variables.conceal_private(value, key, location);
         }
     }
 }

@@ -60,7 +60,9 @@ pub(super) fn from_path(
     let name = target.rsplit('/').next().unwrap_or_default();
     let text = str::from_utf8(&bytes).ok();
     network::warn_of_docker_dns(text.unwrap_or_default(), location, context);
-    let has_secret = has_secret_name(name) || has_secret(text.unwrap_or_default());
+    let private = private_access(&path);
+    let has_secret =
+        private.is_some() || has_secret_name(name) || has_secret(text.unwrap_or_default());
     let mut file = match (has_secret, text.is_some()) {
         (true, true) => {
             let content = secret_content(&path, text.unwrap_or_default(), location, context);
@@ -82,7 +84,10 @@ pub(super) fn from_path(
             Expr::Call("filebase64", vec![copy(&path, bytes, context)]),
         ),
     };
-    if is_executable(&path) {
+    if let Some((mode, owner)) = private {
+        file.set("mode", mode);
+        file.set("owner", owner);
+    } else if is_executable(&path) {
         file.set("mode", "0755");
     }
     Ok(file)
@@ -102,12 +107,28 @@ fn secret_content(path: &Path, text: &str, location: &Location, context: &mut Co
 /// Whether [`from_path`] accepts a file.
 pub(super) fn can_convert(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
-    input::read_bytes(path)
-        .is_ok_and(|bytes| str::from_utf8(&bytes).is_ok() || !has_secret_name(&name))
+    let has_secret = has_secret_name(&name) || private_access(path).is_some();
+    input::read_bytes(path).is_ok_and(|bytes| str::from_utf8(&bytes).is_ok() || !has_secret)
 }
 
 fn has_secret_name(file: &str) -> bool {
-    is_secret(file, "") || ["passw", "pwfile"].iter().any(|word| file.contains(word))
+    is_secret(file, "")
+        || ["passw", "pwfile"].iter().any(|word| file.contains(word))
+        || ["users", "logins", "shadow"].contains(&file)
+}
+
+/// Returns the mode and the owner of a file that others can't read.
+#[cfg(unix)]
+fn private_access(path: &Path) -> Option<(String, String)> {
+    use std::os::unix::fs::MetadataExt as _;
+    let metadata = path.metadata().ok().filter(|one| one.mode() & 0o004 == 0)?;
+    let owner = format!("{}:{}", metadata.uid(), metadata.gid());
+    Some((format!("{:04o}", metadata.mode() & 0o777), owner))
+}
+
+#[cfg(not(unix))]
+fn private_access(_path: &Path) -> Option<(String, String)> {
+    None
 }
 
 /// Returns `None` if the file is missing.

@@ -1,5 +1,6 @@
 //! Recognises secrets by the name of their variable, by their place in a text, and by their value.
 
+mod harmless;
 mod places;
 mod urls;
 
@@ -11,10 +12,11 @@ use heck::ToShoutySnakeCase as _;
 use super::text::Text;
 use super::variables::Variables;
 use crate::report::Location;
+pub(super) use harmless::is_harmless;
 pub(super) use places::Program;
 
 /// A name with a word that ends like this is secret.
-const ENDINGS: [&str; 12] = [
+const ENDINGS: [&str; 16] = [
     "PASSWORD",
     "PASSWD",
     "PASS",
@@ -27,6 +29,10 @@ const ENDINGS: [&str; 12] = [
     "SECRETKEY",
     "MASTERKEY",
     "MASTERAUTH",
+    "PASSKEY",
+    "PASSKEYS",
+    "ENCRYPTIONKEY",
+    "SIGNINGKEY",
 ];
 
 const WORDS: [&str; 12] = [
@@ -185,7 +191,9 @@ impl KnownSecrets {
 
     /// Whether the text of a config file has a secret.
     pub(super) fn are_in(&self, text: &str) -> bool {
-        self.find(text).next().is_some() || !places::find_in_config(text).is_empty()
+        self.find(text).next().is_some()
+            || !places::find_in_config(text).is_empty()
+            || text.lines().any(is_login)
     }
 
     /// Skips a short value inside a longer word.
@@ -202,6 +210,15 @@ impl KnownSecrets {
                     && !text[range.end..].starts_with(is_word)
         })
     }
+}
+
+/// Whether a line has a user and the hash of a password, as in an htpasswd file.
+fn is_login(line: &str) -> bool {
+    let schemes = ["$1$", "$2a$", "$2b$", "$2y$", "$5$", "$6$", "$7$", "$y$", "$apr1$", "$argon2", "{SHA", "{SSHA"];
+    line.split_once(':').is_some_and(|(_, rest)| {
+        let hash = rest.trim_start_matches([' ', '"', '\'']);
+        schemes.iter().any(|scheme| hash.starts_with(scheme))
+    })
 }
 
 fn is_common_word(value: &str) -> bool {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 pub use secrets_file::Secret;
 
-use super::secrets::is_secret;
+use super::secrets::{is_harmless, is_secret};
 use super::text::{Piece, Text};
 use crate::hcl::{Expr, Names, identifier};
 use crate::report::Location;
@@ -55,6 +55,8 @@ pub(super) struct Variables {
     by_secret: HashMap<String, VariableId>,
     /// The names in the project's secrets file. `None` if the result must not use such a file.
     stored: Option<Arc<BTreeSet<String>>>,
+    /// The paths of `.env` and of each `env_file`.
+    env_files: BTreeSet<Arc<str>>,
 }
 
 impl Variables {
@@ -101,6 +103,33 @@ impl Variables {
     /// Turns text that is a secret into text that has only secret variables in its place. A new one is named after `name`.
     pub(super) fn conceal(&mut self, secret: &Text, name: &str, origin: &Location) -> Text {
         self.conceal_as(VariableKind::Input(name.to_owned()), secret, name, origin)
+    }
+
+    pub(super) fn add_env_file(&mut self, file: &Location) {
+        self.env_files.insert(Arc::clone(&file.file));
+    }
+
+    /// Conceals the value of the variable `name` if an env file has it, unless it is plainly harmless.
+    pub(super) fn conceal_private(&mut self, value: &Text, name: &str, origin: &Location) -> Text {
+        let value = self.refresh(value);
+        let Some(plain) = value.known().filter(|plain| !is_harmless(name, plain)) else {
+            return value;
+        };
+        let is_private = |id: &VariableId| {
+            let variable = &self.all[id.0];
+            self.env_files.contains(&variable.origin.file)
+                && !is_harmless(&variable.name, variable.value.as_deref().unwrap_or_default())
+        };
+        let private = value.variables().find(is_private);
+        let is_literal = |piece: &Piece<'_>| matches!(piece, Piece::Literal(_));
+        match private.map(|id| self.all[id.0].origin.clone()) {
+            // The variable itself stays, because an attribute that OpenTofu stores may need it.
+            Some(origin) => self.conceal(&plain.into(), &format!("{name}_SECRET"), &origin),
+            None if self.env_files.contains(&origin.file) && value.pieces().iter().any(is_literal) => {
+                self.conceal(&plain.into(), name, origin)
+            }
+            None => value,
+        }
     }
 
     /// Like [`Self::conceal`] for a part of a text. The input has no name for it.

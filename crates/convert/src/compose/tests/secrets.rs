@@ -205,3 +205,39 @@ fn the_report_says_that_a_variable_takes_only_a_part_of_a_url() {
         .reports(Severity::Todo, 4, "only the secret part")
         .lacks("NOTIFY_PASSWORD");
 }
+
+#[test]
+fn the_values_of_env_files_stay_out_of_the_hcl_unless_they_are_plainly_harmless() {
+    let compose = web("env_file: app.env\nenvironment: {CODE: 'x-${INVITE}', PORT: '${PORT}'}");
+    let files = [
+        ("compose.yaml", compose.as_str()),
+        (".env", "INVITE=swordfish\nPORT=8080\n"),
+        ("app.env", "SHOP_OTPKEY=sample-4711\nTZ=Europe/Vienna\n"),
+    ];
+    project(&files, |_| {})
+        .has("Europe/Vienna")
+        .has("8080")
+        .has("SHOP_OTPKEY = var.shop_otpkey")
+        .lacks("sample-4711")
+        .lacks("swordfish");
+}
+
+#[test]
+fn files_of_logins_and_files_that_others_cannot_read_are_secret() {
+    use std::os::unix::fs::PermissionsExt as _;
+    let compose = web("volumes: ['./users:/users:ro', './a:/a:ro', './id:/id:ro']");
+    let files = [
+        ("compose.yaml", compose.as_str()),
+        ("users", "anna:plain\n"),
+        ("a", "anna:$2y$05$abcdefghijklmnopqrstuu\n"),
+        ("id", "text\n"),
+    ];
+    project(&files, |options| {
+        let private = std::fs::Permissions::from_mode(0o600);
+        std::fs::set_permissions(options.file.with_file_name("id"), private).expect("a mode");
+    })
+    .has(r#"secret = "FILE_USERS""#)
+    .has(r#"secret = "FILE_A""#)
+    .has(r#"secret = "FILE_ID""#)
+    .has(r#"mode = "0600""#);
+}

@@ -134,6 +134,7 @@ impl Seed {
         // Validate again before writing, because some values were unknown during the plan.
         let mut refused = diagnose::issues(&seed.check());
         refused.extend(output::check(config));
+        refused.extend(plan::plain_secrets(config));
         if refused.has_errors() {
             return Applied {
                 diagnostics: refused,

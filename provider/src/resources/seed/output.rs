@@ -139,10 +139,9 @@ fn check_recipients(config: &Value) -> Diagnostics {
     let Some(recipients) = config.attr("encrypt_to").as_list() else {
         return Diagnostics::new();
     };
-    if recipients.is_empty() || config.attr("output").is_null() {
+    if !recipients.is_empty() && config.attr("output").is_null() {
         let error = Diagnostic::error("Nothing is encrypted").detail(
-            "`encrypt_to` encrypts the file in `output`, and needs at least one recipient (`age1…`). Set `output` and \
-             a recipient, or remove `encrypt_to`.",
+            "`encrypt_to` encrypts the file in `output`. Set `output`, or remove `encrypt_to`.",
         );
         return error.at(at).into();
     }

@@ -7,12 +7,13 @@ use domain_machines::install::seed::{Advice, Declared};
 use domain_spec::value::given::Given;
 use domain_spec::value::hex::hex;
 use sha2::{Digest as _, Sha256};
-use tfplugin::{Diagnostic, Plan, Value};
+use tfplugin::{Diagnostic, Diagnostics, Plan, Value};
 
 use super::installed;
 use super::keys::MachineKeys;
 use super::model::{declared, holds_secrets, machine_name};
 use super::schema::KEY_ATTRIBUTES;
+use crate::strict;
 
 /// The contents of a seed's files by name. A content may be unknown.
 pub(super) type Files = BTreeMap<String, Given<String>>;
@@ -118,27 +119,40 @@ pub(super) fn sha256(content: impl AsRef<[u8]>) -> String {
     hex(&Sha256::digest(content))
 }
 
-fn warn_of_plain_text(plan: &mut Plan<'_>) {
-    let (output, recipients) = (plan.config.attr("output"), plan.config.attr("encrypt_to"));
-    let touched = plan.attr_changed("output") || plan.attr_changed("encrypt_to");
-    let plain = !output.is_null() && recipients.is_null();
-    if !plain || !touched {
-        return;
-    }
-    let content = if holds_secrets(&declared(plan.config)) {
-        "secrets"
-    } else {
-        "the machine's settings and the certificates that it trusts"
-    };
-    let name = machine_name(plan.config);
-    plan.diagnostics.push(
-        Diagnostic::warning(format!("The seed of machine {name} is written in plain text"))
+const ENCRYPT: &str = "Save the output of `age-keygen -y KEY_FILE`, and set:\n\n  encrypt_to = [file(\"keys/recipient.txt\")]\n\n\
+    Later, `homelabctl image write --identity` decrypts the seed.";
+
+fn is_plain(config: &Value) -> bool {
+    !config.attr("output").is_null() && config.attr("encrypt_to").is_null()
+}
+
+/// Returns the error of an apply that would write secrets in plain text without being told to.
+pub(super) fn plain_secrets(config: &Value) -> Option<Diagnostic> {
+    (is_plain(config) && holds_secrets(&declared(config))).then(|| {
+        let name = machine_name(config);
+        Diagnostic::error(format!("The seed of machine {name} has secrets, and no `encrypt_to`"))
             .detail(format!(
-                "The seed contains {content}, and `encrypt_to` is not set. Save the output of `age-keygen -y KEY_FILE`, and \
-                 set:\n\n  encrypt_to = [file(\"keys/recipient.txt\")]\n\nLater, `homelabctl image write --identity` decrypts the seed."
+                "So the apply refuses to write it. {ENCRYPT} To write it in plain text, set:\n\n  encrypt_to = []"
             ))
-            .at("encrypt_to"),
-    );
+            .at("encrypt_to")
+    })
+}
+
+fn warn_of_plain_text(plan: &mut Plan<'_>) {
+    let is_new = plan.attr_changed("output") || plan.attr_changed("encrypt_to");
+    if let Some(refusal) = plain_secrets(plan.config) {
+        plan.diagnostics
+            .extend(strict::announce(Diagnostics::new(), refusal.into()));
+    } else if is_plain(plan.config) && is_new {
+        let name = machine_name(plan.config);
+        plan.diagnostics.push(
+            Diagnostic::warning(format!("The seed of machine {name} is written in plain text"))
+                .detail(format!(
+                    "The seed contains the machine's settings and the certificates that it trusts, and `encrypt_to` is not set. {ENCRYPT}"
+                ))
+                .at("encrypt_to"),
+        );
+    }
 }
 
 fn warn_of_monthly_incus(plan: &mut Plan<'_>) {

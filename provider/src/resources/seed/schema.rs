@@ -127,7 +127,8 @@ fn options() -> [Attribute; 11] {
             ),
         Attribute::list("encrypt_to", Type::String).optional().same_meaning(same_recipients).describe(
             "The age recipients (`age1…`) that can decrypt the `output` file. An element can also be the content of a \
-             recipients file, such as `file(\"recipients.txt\")`. If unset, `output` is not encrypted.",
+             recipients file, such as `file(\"recipients.txt\")`. If unset, `output` is not encrypted, and the apply refuses a \
+             seed with secrets. `[]` allows plain text for any seed.",
         ),
         Attribute::string("rotate")
             .optional()

@@ -133,6 +133,7 @@ fn seed() -> Value {
             include_str!("tests/break-glass.crt").into(),
         ),
         ("wireguard", wireguard),
+        ("encrypt_to", Value::List(Vec::new())),
     ])
 }
 
@@ -349,16 +350,21 @@ async fn a_seed_that_cannot_be_written_is_in_the_state() {
     assert_eq!(world.delete(state).await, [""; 0]);
 }
 
-/// With recipients, only ciphertext reaches the disk. Without them, the plan warns.
+/// With recipients, only ciphertext reaches the disk. Without them, no secret does.
 #[tokio::test]
-async fn warns_about_plain_text_and_encrypts_for_recipients() {
+async fn refuses_secrets_in_plain_text_and_encrypts_for_recipients() {
     let world = Fixture::new();
     let config = with(&seed(), "output", world.output("a.tar"));
     let config = with(&config, "applications", Value::List(vec!["incus".into()]));
-    for config in [&config, &with(&config, "wireguard", Value::Null)] {
-        let said = summaries(&world.plan(config, &Value::Null).diagnostics);
-        assert_eq!(said, ["The seed of machine a is written in plain text"]);
-    }
+    let config = with(&config, "encrypt_to", Value::Null);
+    let harmless = with(&config, "wireguard", Value::Null);
+    let said = summaries(&world.plan(&harmless, &Value::Null).diagnostics);
+    assert_eq!(said, ["The seed of machine a is written in plain text"]);
+    let refusal = ["The seed of machine a has secrets, and no `encrypt_to`"];
+    let said = summaries(&world.plan(&config, &Value::Null).diagnostics);
+    assert_eq!(said, refusal);
+    assert_eq!(world.apply(&config, &Value::Null).await.1, refusal);
+    assert!(!world.path("a.tar").exists());
     let recipient = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
     let config = with(&config, "encrypt_to", Value::List(vec![recipient.into()]));
     assert_eq!(

@@ -22,14 +22,6 @@ fn rejects_invalid_outputs_and_recipients() {
         (to(output("a.tar", "tar"), "age1x"), "encrypt_to[0]"),
         (to(output("a.tar", "tar"), key), "encrypt_to[0]"),
         (to(seed(), "age1x"), "encrypt_to"),
-        (
-            with(
-                &output("a.tar", "tar"),
-                "encrypt_to",
-                Value::List(Vec::new()),
-            ),
-            "encrypt_to",
-        ),
     ] {
         let said = output::check(&config);
         let at: Vec<String> = said

@@ -146,7 +146,7 @@ impl Restore {
         }
         let steps = Steps::begin(&format!("Testing {point}"));
         match restore_test::run(context, &site, &plan, &|activity| steps.show(activity)).await {
-            Ok(()) => Ok(plan.describe_success()),
+            Ok(()) => Ok(plan.verdict()?),
             Err(Error::Stopped { .. }) => Err("the test was stopped".into()),
             Err(error) => {
                 let lines = Vec::from_iter(error.describe().lines().map(output::plain));

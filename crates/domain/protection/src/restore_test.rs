@@ -24,7 +24,7 @@ pub use trial::{Sighting, Trial, Verdict, judge_network_check, network_check};
 /// The longest time until the agent repeats a failed test.
 const RETRY_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
 
-const EMPTY_ADVICE: &str = "Check that the app writes its data below the `path` of a volume. A virtual machine mounts volumes only if it runs incus-agent.";
+const EMPTY_ADVICE: &str = "Check that the app writes its data below the `path` of a volume. A virtual machine mounts volumes only if it runs incus-agent. If the app has no data, remove its `backup`.";
 
 /// Returns when the agent's next test is due; `None` if the unit has none, or can't be tested now.
 pub fn next(view: &FleetView<'_>, unit: &Unit) -> Option<Moment> {
@@ -77,7 +77,7 @@ pub(crate) fn report(report: &mut Report, view: &FleetView<'_>, unit: &Unit) {
             ));
             let summary = format!("Backup {backup} of {unit} has no file, or only empty ones");
             report
-                .notes
+                .problems
                 .push(Finding::new(summary, EMPTY_ADVICE).about(Object::RestoreTest(unit.clone())));
         }
         Some(TestRecord {

@@ -89,15 +89,16 @@ impl TestPlan {
         reasons
     }
 
-    /// Says what it shows that the copy has become healthy.
-    pub fn describe_success(&self) -> String {
+    /// Says what it shows that the copy has become healthy. That is an error if the backup has no data.
+    pub fn verdict(&self) -> Result<String, String> {
         let (unit, point) = (&self.unit, &self.restore.point);
         if point.is_empty() {
-            format!(
-                "The copy of {unit} is healthy, but {point} has no file, or only empty ones.\n{EMPTY_ADVICE}"
-            )
+            Err(format!(
+                "the test has failed: {point} has no file, or only empty ones.\n{}",
+                EMPTY_ADVICE.trim_end_matches('.')
+            ))
         } else {
-            format!("The test has passed: {unit} is healthy with the data of {point}.")
+            Ok(format!("The test has passed: {unit} is healthy with the data of {point}."))
         }
     }
 

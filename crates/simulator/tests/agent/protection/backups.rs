@@ -224,7 +224,7 @@ async fn a_backup_waits_for_a_rollout_that_begins_while_restic_starts() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_restore_test_says_that_the_backup_has_no_file() {
+async fn a_restore_test_fails_if_the_backup_has_no_file() {
     let mut spec = declare(None);
     let site = up(&spec).await;
     let volume = spec.volumes.remove("data").expect("a volume");
@@ -243,10 +243,10 @@ async fn a_restore_test_says_that_the_backup_has_no_file() {
         Box::pin(restore_test::run(&person, &seen, &plan, &|_| {}))
             .await
             .expect("a test");
-        for text in [
-            plan.describe_success(),
-            format!("{:?}", site.full_report().await),
-        ] {
+        let report = site.full_report().await;
+        assert_eq!(plan.verdict().is_err(), is_empty);
+        assert_eq!(format!("{:?}", report.problems).contains("has no file"), is_empty);
+        for text in [format!("{:?}", plan.verdict()), format!("{report:?}")] {
             assert_eq!(text.contains("has no file"), is_empty, "{text}");
             assert_eq!(text.contains("passed"), !is_empty, "{text}");
         }

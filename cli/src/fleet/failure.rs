@@ -116,6 +116,11 @@ pub(super) async fn confirm(args: FenceConfirm) -> Result<String> {
     let mut lines = vec![format!(
         "Confirm only if you have seen that {member} is off. If it runs, an app may run twice and damage its data."
     )];
+    if !recovery::reaches_members(&snapshot, recovery::probe).await {
+        lines.insert(0, format!(
+            "Nothing has checked whether {member} still runs, because this computer reaches no member at its cluster address."
+        ));
+    }
     let mut disks = Vec::new();
     for (app, name, fate) in Outlook::of(&snapshot.view(&cluster.project), member).workloads {
         if matches!(fate, Fate::FailsOver { .. }) {

@@ -57,6 +57,16 @@ pub async fn probe(address: String) -> Answer {
     Answer::Nothing
 }
 
+/// Whether `probe` reaches a member that is online. Otherwise the silence of another member says nothing.
+pub async fn reaches_members(snapshot: &Snapshot, probe: impl AsyncFn(String) -> Answer) -> bool {
+    let listing = &snapshot.listing;
+    let online = listing.urls.iter();
+    let online = online.filter(|(member, _)| !listing.outages.contains_key(*member));
+    let probes = online.map(|(_, url)| probe(url.trim_start_matches("https://").to_owned()));
+    let answers = futures_util::future::join_all(probes).await;
+    answers.contains(&Answer::Accepted)
+}
+
 /// Checks that a member seems to be off, with a `probe` such as [`probe`]. Returns the member's last heartbeat.
 pub async fn check(
     snapshot: &Snapshot,

@@ -166,3 +166,21 @@ async fn an_app_on_a_silent_member_is_unknown_until_a_person_confirms_that_it_is
     site.fence(&home).await;
     assert_eq!(state().await, AppState::Down);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_probe_that_reaches_no_online_member_proves_nothing() {
+    use reconcile::recovery::{Answer, reaches_members};
+    let site = Site::with(&[]).await;
+    site.control.power_off("m3");
+    sleep(seconds(30)).await;
+    let look = snapshot::read(&site.cluster).await.expect("a look");
+    let dead = &look.listing.urls["m3"];
+    let only = |is_dead: bool| {
+        async move |address: String| match dead.ends_with(&address) == is_dead {
+            true => Answer::Accepted,
+            false => Answer::Nothing,
+        }
+    };
+    assert!(reaches_members(&look, only(false)).await);
+    assert!(!reaches_members(&look, only(true)).await);
+}

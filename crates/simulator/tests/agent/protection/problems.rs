@@ -184,3 +184,18 @@ async fn a_probe_that_reaches_no_online_member_proves_nothing() {
     assert!(reaches_members(&look, only(false)).await);
     assert!(!reaches_members(&look, only(true)).await);
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_app_that_an_evacuation_has_stopped_is_not_healthy() {
+    let site = Site::with(&["db"]).await;
+    let home = site.member_of("db");
+    let evacuation = json!({ "action": "evacuate", "mode": "stop" });
+    site.ask(&format!("POST /1.0/cluster/members/{home}/state"), evacuation)
+        .await;
+    sleep(seconds(30)).await;
+    let look = snapshot::read(&site.cluster).await.expect("a look");
+    let state = AppState::of(&look.view("default"), "db", false, 0);
+    assert_eq!(state, AppState::Stopped);
+    site.expect_in_status(&format!("waits for the evacuated member {home}"))
+        .await;
+}

@@ -68,7 +68,7 @@ format!("Incus on {member} doesn't answer, but the app may still run there. Try 
 }
 
 /// Returns an evacuated member that has a workload of the app, if no workload runs.
-fn evacuated_member<'a>(view: &'a FleetView<'_>, app: &str) -> Option<&'a str> {
+pub(super) fn evacuated_member<'a>(view: &'a FleetView<'_>, app: &str) -> Option<&'a str> {
     let workloads = &view.apps.get(app)?.workloads;
     let mut members = workloads.iter().filter_map(|one| one.member.as_deref());
     members

@@ -108,6 +108,16 @@ pub(super) fn report(
         );
         report.notes.push(Finding::new(what, help));
     }
+    // An address that nobody answers for is a problem of its own.
+    if let Some(member) = super::address::evacuated_member(view, name)
+        && !record.must_stay_off()
+        && spec.address().is_none()
+    {
+        report.notes.push(Finding::new(
+            format!("App {name} is off, and waits for the evacuated member {member}"),
+            "It starts when the evacuation ends.",
+        ));
+    }
     let kills = record.work.kills.iter();
     report.notes.extend(
         kills.map(|kill| Finding::new(kill.summary(), Kill::advice(Some(spec))).since(kill.at)),

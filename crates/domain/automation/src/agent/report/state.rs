@@ -4,6 +4,8 @@ use domain_fleet::view::FleetView;
 use domain_protection::recovery;
 use serde::{Deserialize, Serialize};
 
+use super::address::evacuated_member;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum AppState {
@@ -18,7 +20,7 @@ pub enum AppState {
     Unknown,
     /// A person has put the app on hold.
     Held,
-    /// A person has stopped the app.
+    /// A person has stopped the app, or has evacuated its member.
     Stopped,
 }
 
@@ -40,13 +42,7 @@ impl AppState {
             Self::Held
         } else if view.fleet.is_changing(app) {
             Self::Changing
-        } else if !has_problem
-            && view
-                .fleet
-                .apps
-                .get(app)
-                .is_some_and(|record| record.must_stay_off())
-        {
+        } else if !has_problem && is_off_on_purpose(view, app) {
             Self::Stopped
         } else if !has_problem {
             Self::Healthy
@@ -71,6 +67,11 @@ impl AppState {
             Self::Stopped => "stopped",
         }
     }
+}
+
+fn is_off_on_purpose(view: &FleetView<'_>, app: &str) -> bool {
+    let record = view.fleet.apps.get(app);
+    record.is_some_and(|record| record.must_stay_off()) || evacuated_member(view, app).is_some()
 }
 
 /// Returns the members with a workload of `app` that don't answer, and are not confirmed to be off.

@@ -86,7 +86,7 @@ impl Mover<'_> {
         }
         for (app, _) in &site.apps {
             if let Some(entry) = site.fleet.app(app).entry {
-                store::publish(cluster, app, &entry.locked()).await?;
+                store::publish(cluster, app, &entry.locked_app()).await?;
             }
         }
         Ok(())

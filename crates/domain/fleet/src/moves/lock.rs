@@ -35,6 +35,16 @@ impl<D: Clone> Entry<D> {
 }
 
 impl Entry<AppSpec> {
+    /// Like [`Entry::locked`]. The `last_good` of an idle entry is from before its last change, so this renews it.
+    #[must_use]
+    pub fn locked_app(&self) -> Self {
+        let mut next = self.locked();
+        if let Some(info) = next.resume_info.as_mut().filter(|_| self.is_idle()) {
+            info.last_good.clone_from(&self.spec);
+        }
+        next
+    }
+
     /// Returns the next revision, for an app whose data is on `member`. The process `run` rolls it out.
     #[must_use]
     pub fn settled_on(&self, member: &str, run: Option<String>) -> Self {

@@ -3,6 +3,7 @@
 use domain_fleet::data::point::PointKind;
 use domain_fleet::unit::Unit;
 use domain_spec::app::AppType::GenericExclusive;
+use reconcile::store;
 use simulator::server::Driver;
 use tokio::time::sleep;
 
@@ -100,4 +101,21 @@ async fn an_app_that_joins_a_stack_gets_a_snapshot_that_expires_like_the_others(
         counts.push(points.len());
     }
     assert_eq!(counts, [1, 2, 2, 3]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_lock_of_a_move_gives_no_app_back_to_its_old_stack() {
+    let site = Site::on_driver(1, Driver::Zfs).await;
+    apply_protected_stack(&site.cluster, "feeds", snapshots())
+        .await
+        .expect("a stack");
+    let inside = app("db", GenericExclusive, "v1");
+    site.apply(&inside).await.expect("an app");
+    site.deploy("db", "v1").await;
+    let read = async || store::read_fleet(&site.cluster).await.expect("a fleet");
+    let entry = read().await.app("db").entry.expect("an entry");
+    store::publish(&site.cluster, "db", &entry.locked_app())
+        .await
+        .expect("a lock");
+    assert_eq!(read().await.apps_of("feeds").count(), 0);
 }

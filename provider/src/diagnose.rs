@@ -257,14 +257,18 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
              {0}`) and apply again.",
             failure.candidate
         ),
-        Error::Rollout(RolloutError::RolloutFailed { failure, .. }) => match &failure.serving {
-            Some(serving) => format!(
+        Error::Rollout(RolloutError::RolloutFailed { failure, .. }) => match (&failure.serving, &failure.down) {
+            (None, Some(down)) => format!(
+                "The provider deleted the new workload. The previous generation, {down}, doesn't run either, so the new \
+                 version may have changed the data. `homelabctl logs {name}` has the output of both."
+            ),
+            (Some(serving), _) => format!(
                 "The provider deleted the new workload. The app is on its previous generation, {serving}, and `homelabctl status` \
                  shows whether that is healthy. Correct the image, the \
                  workload or the health check, or undo your change. Then apply again. The apply looks up the image again. \
                  Corrected or earlier secrets need a higher `secrets_wo_version`."
             ),
-            None => format!(
+            (None, None) => format!(
                 "The provider deleted the new workload, and there is no previous generation to go back to. `homelabctl logs {name}` \
                  has up to 64 KiB of its output. Correct the image, the workload or the health check and apply again."
             ),

@@ -131,6 +131,8 @@ pub struct Failure {
     pub has_root_disk: bool,
     /// The instance that still serves, if any.
     pub serving: Option<String>,
+    /// The instance of the previous generation, if that exists and doesn't run.
+    pub down: Option<String>,
 }
 
 /// An instance name that the app needs but another instance has.

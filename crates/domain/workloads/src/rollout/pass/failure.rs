@@ -116,6 +116,7 @@ impl<'a> Pass<'a> {
             return Some(self.start(stopped, stopped.healthy_since.is_some()));
         }
         let kept = serving.is_some_and(|workload| workload.name == failure.candidate);
+        let down = serving.filter(|workload| !kept && !slot::is_running(workload));
         // Find a running workload for the error message. If `replicas` was lowered, a surplus workload counts too.
         let mut others = self.surplus();
         let serving = serving.filter(|workload| slot::is_running(workload));
@@ -131,6 +132,7 @@ impl<'a> Pass<'a> {
                 kept,
                 has_root_disk: self.has_root_disk(),
                 serving: serving.map(|workload| workload.name.clone()),
+                down: down.map(|workload| workload.name.clone()),
             })),
             ..self.no_steps()
         })

@@ -1,13 +1,14 @@
-//! Finds the pools that have failed. Incus notices that only when it mounts a pool, so this also asks the workloads.
+//! Finds the pools that have failed or are full. Incus notices that only when it mounts a pool, so this also asks the workloads.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use domain_automation::usage::mounts;
-use domain_automation::usage::pools::PoolFailure;
+use domain_automation::usage::pools::{PoolFailure, is_full, may_be_full};
+use domain_automation::usage::{Fill, mounts};
 use domain_fleet::report::Finding;
 use domain_fleet::volume_copy::StoredVolume;
 use futures_util::future::join_all;
-use incus::{instance, storage};
+use incus::{file, instance, storage};
+use russh_sftp::client::SftpSession;
 use tokio::time::timeout;
 
 use super::{Meter, TIMEOUT};
@@ -24,7 +25,7 @@ impl Meter {
     }
 
     async fn failed_on(&self, machine: &str, volumes: &[StoredVolume]) -> Vec<Finding> {
-        let (mut pools, mut failed) = (BTreeSet::new(), BTreeMap::new());
+        let (mut pools, mut failed) = (BTreeMap::new(), BTreeMap::new());
         for name in self.samples(machine, volumes) {
             let Some(workload) = self.read(instance::get(&self.cluster.project, name)).await else {
                 continue;
@@ -38,16 +39,21 @@ impl Meter {
             };
             for disk in workload.expanded_devices.unwrap_or_default().values() {
                 if let Some((pool, path)) = disk.get("pool").zip(disk.get("path")) {
-                    pools.insert(pool.clone());
+                    let mount: &mut Option<_> = pools.entry(pool.clone()).or_default();
+                    if !table.is_empty() {
+                        *mount = Some((name, path.clone()));
+                    }
                     if mounts::parse(&table).any(|one| one.path == path && one.has_failed()) {
                         failed.insert(pool.clone(), PoolFailure::ReadOnly);
                     }
                 }
             }
         }
-        for pool in pools {
-            if let Some(failure) = self.failure_in_incus(&pool, machine).await {
-                failed.insert(pool, failure);
+        for (pool, mount) in pools {
+            match self.failure_in_incus(&pool, machine, mount).await {
+                // A file system that has become read-only needs more than room.
+                Some(PoolFailure::Full) if failed.contains_key(&pool) => {}
+                failure => failed.extend(failure.map(|failure| (pool, failure))),
             }
         }
         failed
@@ -73,14 +79,41 @@ impl Meter {
             .collect()
     }
 
-    async fn failure_in_incus(&self, pool: &str, machine: &str) -> Option<PoolFailure> {
+    /// Returns what a workload can't write of the file system at `path`.
+    async fn mounted_fill(&self, workload: &str, path: &str) -> Option<Fill> {
+        let request = file::sftp(&self.cluster.project, workload);
+        let stream = self.cluster.client.open_stream(request).await.ok()?;
+        let session = SftpSession::new(stream).await.ok()?;
+        let space = session.fs_info(path).await.ok()??;
+        Some(Fill {
+            used: space.blocks.saturating_sub(space.blocks_avail) * space.fragment_size,
+            total: space.blocks * space.fragment_size,
+        })
+    }
+
+    /// `mount` is a running container, and a path at which it has a disk of the pool.
+    async fn failure_in_incus(&self, pool: &str, machine: &str, mount: Option<(&str, String)>) -> Option<PoolFailure> {
         let request = self.aim(storage::copy::pool_space(pool), machine);
         let space = timeout(TIMEOUT, self.cluster.client.send(request)).await;
         // This answer also shows that the member is not the cause of an error above.
         if self.ask(storage::pool(pool), machine).await?.status == "Unavailable" {
             return Some(PoolFailure::Unavailable);
         }
-        let error = space.ok()?.err()?;
-        (error.status() == Some(500)).then(|| PoolFailure::Unreadable(error.to_string()))
+        let fill = match space.ok()? {
+            Ok(space) => Fill {
+                used: space.used.unsigned_abs(),
+                total: space.total.unsigned_abs(),
+            },
+            Err(error) => {
+                let is_failure = error.status() == Some(500);
+                return is_failure.then(|| PoolFailure::Unreadable(error.to_string()));
+            }
+        };
+        let mut mounted = None;
+        if let Some((workload, path)) = mount.filter(|_| may_be_full(fill)) {
+            let read = Box::pin(self.mounted_fill(workload, &path));
+            mounted = timeout(TIMEOUT, read).await.ok().flatten();
+        }
+        is_full(fill, mounted).then_some(PoolFailure::Full)
     }
 }

@@ -16,6 +16,8 @@ pub const MAX_USED_PERCENT: u64 = 85;
 /// Further kills within this time cause no new message.
 const KILL_MEMORY: Duration = Duration::from_secs(24 * 60 * 60);
 
+pub(super) const FREE_SPACE: &str = "Delete the rescue volumes and unused volumes that `homelabctl status` lists, move an app to another member, or enlarge the pool.";
+
 pub fn notes(usage: &Usage) -> Vec<Finding> {
     let pools = usage.members.iter().flat_map(|(member, one)| {
         one.pool_bytes
@@ -44,8 +46,7 @@ pub fn notes(usage: &Usage) -> Vec<Finding> {
 }
 
 pub(crate) fn full_pool(pool: &str, member: &str, fill: Fill) -> Option<Finding> {
-    let help = "Delete the rescue volumes and unused volumes that `homelabctl status` lists, move an app to another member, or enlarge the pool.";
-    nearly_full(format!("pool {pool} on {member}"), fill, help)
+    nearly_full(format!("pool {pool} on {member}"), fill, FREE_SPACE)
 }
 
 fn nearly_full(what: String, fill: Fill, help: &str) -> Option<Finding> {

@@ -10,6 +10,8 @@ mod replace;
 mod subfolder;
 mod transfer;
 
+use std::path::Path;
+
 use clap::Args;
 use domain_spec::app::AppSpec;
 use reconcile::observe::snapshot;
@@ -100,7 +102,10 @@ pub(super) async fn run(args: Cp) -> Result<String> {
         let (remote, inner) = mounts.connect(path, Access::Read).await?;
         let transfer = Transfer::scan(&remote, &inner, args.chown).await?;
         let target = transfer.target(path, &Local, &args.destination).await?;
-        return Ok(text::wrap(transfer.run(&Local, &target).await?));
+        let is_new = !Path::new(&target).is_dir();
+        let mut lines = transfer.run(&Local, &target).await?;
+        lines.extend(transfer.top().lost_owner(target.as_ref()).filter(|_| is_new));
+        return Ok(text::wrap(lines));
     }
     let mut transfer = Transfer::scan(&Local, &args.source, args.chown).await?;
     let (remote, target) = if args.replace {

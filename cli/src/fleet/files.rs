@@ -137,7 +137,7 @@ impl Files {
         match own.r#type {
             FileType::Folder if self.fetches_folders() => {
                 destination
-                    .receive(own.r#type, |output| tree.send_folder(path, output))
+                    .receive(&own, |output| tree.send_folder(path, output))
                     .await
             }
             FileType::Folder => entry::print(entries, self.json),
@@ -147,7 +147,7 @@ impl Files {
             }
             FileType::File => {
                 destination
-                    .receive(own.r#type, |output| tree.send_file(path, output))
+                    .receive(&own, |output| tree.send_file(path, output))
                     .await
             }
             FileType::Link | FileType::Other => Err(format!(

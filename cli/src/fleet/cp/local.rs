@@ -3,7 +3,7 @@
 use std::fs::{self, File, Metadata};
 use std::io::{self, Read as _, Result, Seek as _, SeekFrom, Write as _};
 #[cfg(unix)]
-use std::os::unix::fs::{self as unix, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
+use std::os::unix::fs::{self as unix, MetadataExt as _, OpenOptionsExt as _};
 
 use super::filesystem::Filesystem;
 use super::hard_links::Inode;
@@ -81,32 +81,8 @@ impl Filesystem for Local {
         std::os::windows::fs::symlink_file(target, path)
     }
 
-    #[cfg(unix)]
     async fn set_attributes(&self, path: &str, entry: &Entry) -> Result<()> {
-        let file = File::open(path)?;
-        file.set_modified(entry.mtime.into())?;
-        match unix::fchown(&file, Some(entry.uid), Some(entry.gid)) {
-            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {}
-            changed => changed?,
-        }
-        // An app must not put a setuid program on this computer.
-        let mask = if entry.r#type == FileType::Folder {
-            0o7777
-        } else {
-            0o777
-        };
-        file.set_permissions(fs::Permissions::from_mode(entry.mode & mask))
-    }
-
-    #[cfg(not(unix))]
-    async fn set_attributes(&self, path: &str, entry: &Entry) -> Result<()> {
-        match entry.r#type {
-            FileType::File => File::options()
-                .write(true)
-                .open(path)?
-                .set_modified(entry.mtime.into()),
-            _ => Ok(()),
-        }
+        entry.apply_to(path.as_ref())
     }
 
     async fn rename(&self, from: &str, to: &str) -> Result<()> {

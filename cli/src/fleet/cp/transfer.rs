@@ -85,6 +85,10 @@ impl<'a, S: Filesystem> Transfer<'a, S> {
         (self.entries[0].uid, self.entries[0].gid)
     }
 
+    pub(super) fn top(&self) -> &Entry {
+        &self.entries[0]
+    }
+
     pub(super) fn is_folder(&self) -> bool {
         self.entries[0].r#type == FileType::Folder
     }

@@ -1,6 +1,8 @@
 //! An entry of a folder, and the list that `homelabctl files` prints.
 
+use std::fs::File;
 use std::io::{self, Write as _};
+use std::path::Path;
 
 use jiff::Timestamp;
 use russh_sftp::protocol::FileAttributes;
@@ -38,6 +40,44 @@ pub(in crate::fleet) struct Entry {
 }
 
 impl Entry {
+    /// Gives a local file or folder this time and mode, and this owner if the user may.
+    #[cfg(unix)]
+    pub(in crate::fleet) fn apply_to(&self, path: &Path) -> io::Result<()> {
+        use std::os::unix::fs::{PermissionsExt as _, fchown};
+        let file = File::open(path)?;
+        file.set_modified(self.mtime.into())?;
+        match fchown(&file, Some(self.uid), Some(self.gid)) {
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {}
+            changed => changed?,
+        }
+        // An app must not put a setuid program on this computer.
+        let mask = if self.r#type == FileType::Folder {
+            0o7777
+        } else {
+            0o777
+        };
+        file.set_permissions(std::fs::Permissions::from_mode(self.mode & mask))
+    }
+
+    #[cfg(not(unix))]
+    pub(in crate::fleet) fn apply_to(&self, path: &Path) -> io::Result<()> {
+        match self.r#type {
+            FileType::File => File::options()
+                .write(true)
+                .open(path)?
+                .set_modified(self.mtime.into()),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns a sentence if the local copy at `path` has another owner.
+    pub(in crate::fleet) fn lost_owner(&self, path: &Path) -> Option<String> {
+        let Self { uid, gid, .. } = *self;
+        (owner_of(path) != Some((uid, gid))).then(|| {
+            format!("The copy belongs to you, because only root can keep its owner. To put it back, use `homelabctl cp --chown {uid}:{gid}`.")
+        })
+    }
+
     pub(in crate::fleet) fn from_sftp(name: String, attributes: &FileAttributes) -> Self {
         let mode = attributes.permissions.unwrap_or(0);
         let r#type = match mode & 0o170_000 {
@@ -59,6 +99,17 @@ impl Entry {
             mtime: Timestamp::from_second(attributes.mtime.unwrap_or(0).into()).unwrap_or_default(),
         }
     }
+}
+
+#[cfg(unix)]
+pub(super) fn owner_of(path: &Path) -> Option<(u32, u32)> {
+    use std::os::unix::fs::MetadataExt as _;
+    path.metadata().ok().map(|one| (one.uid(), one.gid()))
+}
+
+#[cfg(not(unix))]
+pub(super) fn owner_of(_path: &Path) -> Option<(u32, u32)> {
+    None
 }
 
 pub(super) fn print(mut entries: Vec<Entry>, is_json: bool) -> Result<()> {

@@ -101,6 +101,10 @@ fn lan(rendered: &mut Rendered, spec: &AppSpec, lan: &Lan, uplink: &Uplink) {
         ("parent", &uplink.name),
         ("hwaddr", &lan.mac_of(&spec.name).to_string()),
     ]);
+    // IncusOS gives its bridge the highest MTU of the hardware, and Incus would copy that.
+    if uplink.is_bridge && uplink.mtu > 0 {
+        card.insert("mtu".to_owned(), uplink.mtu.to_string());
+    }
     if lan.is_set_by_guest {
         rendered.devices.insert(LAN_DEVICE.to_owned(), card);
         return;

@@ -79,8 +79,8 @@ pub(crate) fn notice(notice: &Notice) -> Diagnostic {
             fingerprint,
         } => Diagnostic::warning(format!("{endpoint} was trusted on first use")).detail(format!(
             "The provider connected to this server for the first time. Its certificate has the fingerprint \
-             {fingerprint}. Compare it with the output of `incus info | grep certificate_fingerprint` on a member, \
-             unless that runs IncusOS, which has no shell. To \
+             {fingerprint}. Compare it with the output of `incus info | grep certificate_fingerprint` on a member. \
+             IncusOS shows it on its screen at each start of Incus, as `Application TLS certificate fingerprint`. To \
              accept only this certificate from now on, add the fingerprint to the provider's `server_fingerprints`."
         )),
         Notice::Lapsed {

@@ -63,8 +63,14 @@ fn run(context: &Context) -> Result<()> {
         .shell(r#"tofu fmt -check agent.tf providers.tf && grep -F 'hosts = ["' agent.tf"#)?
         .succeeded()?;
     let config = read("homelab.json");
-    workspace.write("homelab.json", &config.replacen('{', r#"{ "fleet-project": "a","#, 1))?;
-    workspace.shell("tofu plan -no-color")?.failed()?.says("unknown keys: fleet-project")?;
+    workspace.write(
+        "homelab.json",
+        &config.replacen('{', r#"{ "fleet-project": "a","#, 1),
+    )?;
+    workspace
+        .shell("tofu plan -no-color")?
+        .failed()?
+        .says("unknown keys: fleet-project")?;
     workspace.write("homelab.json", &config)?;
     workspace.write("modules/proxy/main.tf", "mine")?;
     workspace.shell("rm agent.tf; $CTL init; $CTL init --module proxy --module nats; test -f modules/nats/main.tf")?.succeeded()?;

@@ -104,7 +104,12 @@ pub(super) async fn run(args: Cp) -> Result<String> {
         let target = transfer.target(path, &Local, &args.destination).await?;
         let is_new = !Path::new(&target).is_dir();
         let mut lines = transfer.run(&Local, &target).await?;
-        lines.extend(transfer.top().lost_owner(target.as_ref()).filter(|_| is_new));
+        lines.extend(
+            transfer
+                .top()
+                .lost_owner(target.as_ref())
+                .filter(|_| is_new),
+        );
         return Ok(text::wrap(lines));
     }
     let mut transfer = Transfer::scan(&Local, &args.source, args.chown).await?;

@@ -14,8 +14,8 @@ use clap::Args;
 use super::Result;
 use super::connection::Connection;
 use crate::output::plain;
+use crate::project;
 use crate::secret::{MIN_PASSPHRASE_BYTES, PASSPHRASE_VARIABLE};
-use crate::{project};
 use modules::Module;
 use scaffold::{ENCRYPTION_FILE, Scaffold};
 

@@ -20,7 +20,11 @@ fn read_whole(input: impl std::os::fd::AsFd) -> io::Result<Option<Vec<u8>>> {
     use rustix::termios::{LocalModes, OptionalActions, SpecialCodeIndex, tcgetattr, tcsetattr};
 
     /// The terminal drops the rest of a longer line.
-    const MAX_LINE: usize = if cfg!(target_os = "linux") { 4096 } else { 1024 };
+    const MAX_LINE: usize = if cfg!(target_os = "linux") {
+        4096
+    } else {
+        1024
+    };
 
     let original = tcgetattr(&input)?;
     let read_hidden = || -> io::Result<_> {

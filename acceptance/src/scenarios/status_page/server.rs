@@ -72,7 +72,12 @@ pub(super) fn run(context: &Context) -> Result<()> {
     for (host, expected) in [(member.name(), 200), ("rebound.example.org", 421)] {
         let (head, _) = in_network(&member.network(), || {
             let connection = std::net::TcpStream::connect(address(member))?;
-            Ok(crate::http::ask(connection, ("GET", "/"), &[("Host", host)], b"")?)
+            Ok(crate::http::ask(
+                connection,
+                ("GET", "/"),
+                &[("Host", host)],
+                b"",
+            )?)
         })?;
         ensure!(head.status() == expected, "{host} gets {}", head.status());
     }

@@ -32,14 +32,12 @@ impl Destination {
             .into());
         }
         let folder = path.parent().unwrap_or(Path::new("."));
-        let unfinished = private_folder(folder).map_err(|error| {
-            match error.kind() {
-                io::ErrorKind::NotFound => format!(
-                    "the folder {} doesn't exist. Create it first",
-                    folder.display()
-                ),
-                kind => format!("can't create {}: {kind}", path.display()),
-            }
+        let unfinished = private_folder(folder).map_err(|error| match error.kind() {
+            io::ErrorKind::NotFound => format!(
+                "the folder {} doesn't exist. Create it first",
+                folder.display()
+            ),
+            kind => format!("can't create {}: {kind}", path.display()),
         })?;
         Ok(Self::Path {
             path: path.to_owned(),
@@ -136,9 +134,7 @@ fn write(mut input: Chunks, r#type: FileType, target: Option<PathBuf>) -> io::Re
             unpack(&mut input, &folder)?;
             io::copy(&mut input, &mut io::sink())
         }
-        Some(file) => {
-            io::copy(&mut input, &mut File::create_new(file)?)
-        }
+        Some(file) => io::copy(&mut input, &mut File::create_new(file)?),
     }
 }
 
@@ -186,13 +182,23 @@ mod tests {
         }
         let bytes = Bytes::from(archive.into_inner().expect("an archive"));
         let (path, r#type) = (folder.path().join("old"), FileType::Folder);
-        let top = Entry { r#type, mode: 0o750, uid, gid, ..Entry::default() };
+        let top = Entry {
+            r#type,
+            mode: 0o750,
+            uid,
+            gid,
+            ..Entry::default()
+        };
         let destination = Destination::new(Some(&path)).expect("a new name");
         let send = |output: Sender<Bytes>| async move { Ok(output.send(bytes).await?) };
         destination.receive(&top, send).await.expect("a folder");
         for (name, mode) in [("", 0o750), ("shared", 0o2775), ("shared/tool", 0o754)] {
             let seen = path.join(name).metadata().expect("an entry");
-            assert_eq!((seen.mode() & 0o7777, seen.uid(), seen.gid()), (mode, uid, gid), "{name}");
+            assert_eq!(
+                (seen.mode() & 0o7777, seen.uid(), seen.gid()),
+                (mode, uid, gid),
+                "{name}"
+            );
         }
     }
 

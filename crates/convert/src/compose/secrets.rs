@@ -214,7 +214,10 @@ impl KnownSecrets {
 
 /// Whether a line has a user and the hash of a password, as in an htpasswd file.
 fn is_login(line: &str) -> bool {
-    let schemes = ["$1$", "$2a$", "$2b$", "$2y$", "$5$", "$6$", "$7$", "$y$", "$apr1$", "$argon2", "{SHA", "{SSHA"];
+    let schemes = [
+        "$1$", "$2a$", "$2b$", "$2y$", "$5$", "$6$", "$7$", "$y$", "$apr1$", "$argon2", "{SHA",
+        "{SSHA",
+    ];
     line.split_once(':').is_some_and(|(_, rest)| {
         let hash = rest.trim_start_matches([' ', '"', '\'']);
         schemes.iter().any(|scheme| hash.starts_with(scheme))

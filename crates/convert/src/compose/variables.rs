@@ -118,14 +118,19 @@ impl Variables {
         let is_private = |id: &VariableId| {
             let variable = &self.all[id.0];
             self.env_files.contains(&variable.origin.file)
-                && !is_harmless(&variable.name, variable.value.as_deref().unwrap_or_default())
+                && !is_harmless(
+                    &variable.name,
+                    variable.value.as_deref().unwrap_or_default(),
+                )
         };
         let private = value.variables().find(is_private);
         let is_literal = |piece: &Piece<'_>| matches!(piece, Piece::Literal(_));
         match private.map(|id| self.all[id.0].origin.clone()) {
             // The variable itself stays, because an attribute that OpenTofu stores may need it.
             Some(origin) => self.conceal(&plain.into(), &format!("{name}_SECRET"), &origin),
-            None if self.env_files.contains(&origin.file) && value.pieces().iter().any(is_literal) => {
+            None if self.env_files.contains(&origin.file)
+                && value.pieces().iter().any(is_literal) =>
+            {
                 self.conceal(&plain.into(), name, origin)
             }
             None => value,

@@ -92,7 +92,12 @@ impl Meter {
     }
 
     /// `mount` is a running container, and a path at which it has a disk of the pool.
-    async fn failure_in_incus(&self, pool: &str, machine: &str, mount: Option<(&str, String)>) -> Option<PoolFailure> {
+    async fn failure_in_incus(
+        &self,
+        pool: &str,
+        machine: &str,
+        mount: Option<(&str, String)>,
+    ) -> Option<PoolFailure> {
         let request = self.aim(storage::copy::pool_space(pool), machine);
         let space = timeout(TIMEOUT, self.cluster.client.send(request)).await;
         // This answer also shows that the member is not the cause of an error above.

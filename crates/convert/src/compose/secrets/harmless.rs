@@ -6,12 +6,21 @@ use super::{DESCRIPTIONS, MIN_SEARCH_LENGTH};
 
 /// A name that ends with one of these, or with one of [`DESCRIPTIONS`], says what its value is.
 const SETTINGS: [&str; 24] = [
-    "DATABASE", "DB", "DOMAIN", "DRIVER", "ENV", "FORMAT", "GROUP", "HOSTNAME", "HOSTS", "IMAGE", "INTERVAL", "LANG",
-    "LANGUAGE", "LEVEL", "LOCALE", "PROTOCOL", "PROVIDER", "REGION", "SCHEDULE", "SIZE", "THEME", "TIMEZONE", "TITLE", "TZ",
+    "DATABASE", "DB", "DOMAIN", "DRIVER", "ENV", "FORMAT", "GROUP", "HOSTNAME", "HOSTS", "IMAGE",
+    "INTERVAL", "LANG", "LANGUAGE", "LEVEL", "LOCALE", "PROTOCOL", "PROVIDER", "REGION",
+    "SCHEDULE", "SIZE", "THEME", "TIMEZONE", "TITLE", "TZ",
 ];
 
 const COMMON_WORDS: [&str; 9] = [
-    "true", "false", "none", "null", "auto", "default", "enabled", "disabled", "localhost",
+    "true",
+    "false",
+    "none",
+    "null",
+    "auto",
+    "default",
+    "enabled",
+    "disabled",
+    "localhost",
 ];
 
 /// Whether a value is plainly a setting, such as a number, a time zone, a path or an address.
@@ -37,7 +46,10 @@ fn is_number(value: &str) -> bool {
 
 /// A key in base64 can begin with a slash too, but mixes digits and capitals in one long word.
 fn is_path(value: &str) -> bool {
-    ["/", "./", "../", "~/"].iter().any(|start| value.starts_with(start)) && has_only_words(value)
+    ["/", "./", "../", "~/"]
+        .iter()
+        .any(|start| value.starts_with(start))
+        && has_only_words(value)
 }
 
 fn has_only_words(text: &str) -> bool {
@@ -56,13 +68,17 @@ fn is_address(value: &str) -> bool {
         return has_only_words(&path.replace(['?', '=', '&'], "/"));
     }
     let is_ip = |text: &str| text.parse::<IpAddr>().is_ok();
-    let host = value.rsplit_once([':', '/']).filter(|(_, port)| is_number(port));
+    let host = value
+        .rsplit_once([':', '/'])
+        .filter(|(_, port)| is_number(port));
     let host = host.map_or(value, |(host, _)| host);
     let has_domain = host.rsplit_once('.').is_some_and(|(name, top)| {
         let is_letter = |byte: u8| byte.is_ascii_lowercase();
         (2..=8).contains(&top.len())
             && top.bytes().all(is_letter)
-            && name.bytes().all(|byte| is_letter(byte) || byte.is_ascii_digit() || b".-_@".contains(&byte))
+            && name
+                .bytes()
+                .all(|byte| is_letter(byte) || byte.is_ascii_digit() || b".-_@".contains(&byte))
     });
     is_ip(value) || is_ip(host) || has_domain
 }

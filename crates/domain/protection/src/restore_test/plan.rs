@@ -98,7 +98,9 @@ impl TestPlan {
                 EMPTY_ADVICE.trim_end_matches('.')
             ))
         } else {
-            Ok(format!("The test has passed: {unit} is healthy with the data of {point}."))
+            Ok(format!(
+                "The test has passed: {unit} is healthy with the data of {point}."
+            ))
         }
     }
 

@@ -245,7 +245,10 @@ async fn a_restore_test_fails_if_the_backup_has_no_file() {
             .expect("a test");
         let report = site.full_report().await;
         assert_eq!(plan.verdict().is_err(), is_empty);
-        assert_eq!(format!("{:?}", report.problems).contains("has no file"), is_empty);
+        assert_eq!(
+            format!("{:?}", report.problems).contains("has no file"),
+            is_empty
+        );
         for text in [format!("{:?}", plan.verdict()), format!("{report:?}")] {
             assert_eq!(text.contains("has no file"), is_empty, "{text}");
             assert_eq!(text.contains("passed"), !is_empty, "{text}");

@@ -190,8 +190,11 @@ async fn an_app_that_an_evacuation_has_stopped_is_not_healthy() {
     let site = Site::with(&["db"]).await;
     let home = site.member_of("db");
     let evacuation = json!({ "action": "evacuate", "mode": "stop" });
-    site.ask(&format!("POST /1.0/cluster/members/{home}/state"), evacuation)
-        .await;
+    site.ask(
+        &format!("POST /1.0/cluster/members/{home}/state"),
+        evacuation,
+    )
+    .await;
     sleep(seconds(30)).await;
     let look = snapshot::read(&site.cluster).await.expect("a look");
     let state = AppState::of(&look.view("default"), "db", false, 0);

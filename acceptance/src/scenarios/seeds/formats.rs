@@ -64,7 +64,7 @@ pub(super) fn all(context: &Context) -> Result<()> {
         let recipients = if sealed {
             "[trimspace(file(\"recipient\"))]"
         } else {
-            "null"
+            "[]"
         };
         workspace.deploy(&SEED.replace("SEALED", recipients))?;
         for reader in &READERS {

@@ -184,3 +184,35 @@ fn device<const N: usize>(settings: [(&str, &str); N]) -> Device {
         .map(|(key, value)| (key.to_owned(), value.to_owned()))
         .into()
 }
+
+#[cfg(test)]
+mod tests {
+    use domain_spec::app::declared::{Declared, DeclaredImage};
+    use domain_spec::value::given::Given;
+
+    use super::*;
+
+    #[test]
+    fn a_bridged_card_gets_the_mtu_of_the_uplink_and_not_that_of_the_bridge() {
+        let known = |text: &str| Given::Known(text.to_owned());
+        let declared = Declared {
+            name: known("dns"),
+            r#type: known("generic-exclusive"),
+            replicas: known("1"),
+            image: Given::Known(DeclaredImage {
+                reference: known("unbound:1"),
+                ..DeclaredImage::default()
+            }),
+            ..Declared::default()
+        };
+        let spec = declared.spec().expect("a spec");
+        let uplink = Uplink {
+            is_bridge: true,
+            mtu: 1500,
+            ..Uplink::default()
+        };
+        let mut rendered = Rendered::default();
+        lan(&mut rendered, &spec, &Lan::default(), &uplink);
+        assert_eq!(rendered.devices[LAN_DEVICE]["mtu"], "1500");
+    }
+}

@@ -20,7 +20,7 @@ use crate::spelling::Spelling;
 pub(crate) enum Rule {
     UndeclaredVolume,
     LostVolume,
-    RenamedVolume,
+    DataLeftBehind,
     UndeclaredRootDisk,
     Lockout,
     UnknownSetting,
@@ -33,7 +33,7 @@ impl Rule {
         let subject = match self {
             Rule::UndeclaredVolume => "a VOLUME that the app doesn't keep",
             Rule::LostVolume => "to create a lost volume empty",
-            Rule::RenamedVolume => "to exchange a volume for another one",
+            Rule::DataLeftBehind => "to start the app without its present data",
             Rule::UndeclaredRootDisk => "a machine without `root_disk`",
             Rule::Lockout => "to remove a member that runs IncusOS",
             Rule::UnknownSetting => "an unknown setting",

@@ -90,6 +90,11 @@ pub(super) fn data(context: &Context) -> Result<()> {
     replace(&workspace, "homelab_app.db")?.says("`delete_volumes`")?;
     expect_refusal(&workspace, &app("db", "files", &of_path), &of_data)?;
     expect_refusal(&workspace, &app("pg", "data", &of_path), &of_data)?;
+    let edited = |more: &str, old: &str, new: &str| app("db", "data", more).replace(old, new);
+    expect_refusal(&workspace, &edited(&of_path, "/kept", "/other"), &of_data)?;
+    expect_refusal(&workspace, &edited(&of_path, "volumes ", "# "), &of_data)?;
+    let first_volume = edited("", "{ data =", r#"{ srv = { path = "/srv" }, data ="#);
+    expect_refusal(&workspace, &first_volume, &of_path)?;
     workspace.deploy(&app("db", "data", &of_data))?;
     workspace
         .expect_empty_plan()?

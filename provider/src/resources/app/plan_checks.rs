@@ -51,6 +51,10 @@ pub(super) async fn check(
         .as_ref()
         .filter(|before| before.names_same_image(spec) && !follows(spec));
     let digest = same_image.and(prior.attr("image_digest").as_str());
+    let announced = |left| match super::refusals::of_mounts(session, config, left) {
+        refusals if refusals.has_errors() => strict::announce(Diagnostics::new(), refusals),
+        warnings => warnings,
+    };
     let of_image = async {
         let spec = with_image_config(session, &cluster, spec, digest).await?;
         let mut found = diagnose::issues(spec.check_image_healthcheck().as_slice());
@@ -66,9 +70,8 @@ pub(super) async fn check(
                 .flatten(),
         );
         if let (Some(before), Ok(facts)) = (&before, preflight::known_facts(&cluster).await) {
-            found.extend(diagnose::warnings(&changed_mounts::first_kept(
-                &spec, before, &facts,
-            )));
+            let left = changed_mounts::first_kept(&spec, before, &facts);
+            found.extend(announced(left));
         }
         Some(found)
     };
@@ -89,13 +92,9 @@ pub(super) async fn check(
         None => None,
     };
     let new_paths = before.map(|before| {
-        diagnose::warnings(
-            &[
-                changed_mounts::new_paths(spec, &before),
-                changed_mounts::ignored_files(spec, &before),
-            ]
-            .concat(),
-        )
+        let mut found = announced(changed_mounts::new_paths(spec, &before));
+        found.extend(diagnose::warnings(&changed_mounts::ignored_files(spec, &before)));
+        found
     });
     finished
         .chain(new_paths)

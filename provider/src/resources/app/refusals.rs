@@ -2,7 +2,9 @@
 
 use domain_fleet::unit::Unit;
 use domain_spec::app::AppSpec;
+use domain_workloads::preflight::changed_mounts::{self, LeftBehind};
 use domain_workloads::preflight::image_volumes::Loss;
+use reconcile::app::preflight;
 use tfplugin::{Diagnostic, Diagnostics, Plan, Value};
 
 use super::data_checks::layout;
@@ -39,10 +41,12 @@ pub(super) async fn of_apply(
     ) else {
         return found;
     };
+    let before = declared(prior).spec().ok();
+    if let Some(before) = &before {
+        found.extend(of_mounts(session, config, changed_mounts::new_paths(&spec, before)));
+    }
     let is_repair = digest == prior.attr("image_digest")
-        && declared(prior)
-            .spec()
-            .is_ok_and(|before| before.declares_same(&spec));
+        && before.as_ref().is_some_and(|before| before.declares_same(&spec));
     if !is_repair
         && let Some(spec) = Box::pin(plan_checks::with_image_config(
             session,
@@ -55,6 +59,10 @@ pub(super) async fn of_apply(
         match Box::pin(plan_checks::unaccepted_losses(&cluster, &spec, config)).await {
             Ok(losses) => found.extend(of_image(&spec, config, &losses)),
             Err(error) => found.push(crate::diagnose::cluster(&error)),
+        }
+        if let (Some(before), Ok(facts)) = (&before, preflight::known_facts(&cluster).await) {
+            let left = changed_mounts::first_kept(&spec, before, &facts);
+            found.extend(of_mounts(session, config, left));
         }
     }
     found
@@ -87,24 +95,35 @@ pub(super) fn of_image(spec: &AppSpec, config: &Value, losses: &[Loss]) -> Diagn
     losses.zip(free).map(refuse).collect()
 }
 
+/// Returns an error for each one that `start_without` lacks. Without strict mode, returns warnings.
+pub(super) fn of_mounts(session: &Session, config: &Value, mut found: Vec<LeftBehind>) -> Diagnostics {
+    found.retain(|left| !consent::is_given(config, &left.data));
+    let all = Vec::from_iter(found.iter().map(|left| left.data.clone()));
+    let remedy = format!("To go on, set:\n\n  {}", consent::line(config, &all));
+    let refuse = |left: LeftBehind| match crate::diagnose::warning(left.issue) {
+        warning if session.strict.is_on() => Rule::DataLeftBehind.refuse(warning, &remedy),
+        warning => warning,
+    };
+    found.into_iter().map(refuse).collect()
+}
+
 fn of_rename(config: &Value, prior: &Value) -> Option<Diagnostic> {
     let (new, before) = (layout(config)?, layout(prior)?);
-    let mut left = new.exchanged(&before);
+    let mut left = new.given_up(&before);
     left.retain(|name| !consent::is_given(config, name));
     left.first()?;
-    let details = Vec::from_iter(
-        new.warnings(&before, &[])
-            .into_iter()
-            .map(|issue| issue.detail),
-    );
-    let warning = Diagnostic::warning(before.left_behind())
+    let issues = new.warnings(&before, &[]);
+    // In a plan, the refusal takes the place of the warnings with its summary.
+    let summary = issues.first().map_or_else(|| before.left_behind(), |first| first.summary.clone());
+    let details = Vec::from_iter(issues.into_iter().map(|issue| issue.detail));
+    let warning = Diagnostic::warning(summary)
         .detail(details.join("\n\n"))
         .at("volumes");
     let remedy = format!(
-        "Change the name back, or set:\n\n  {}",
+        "Undo the change, or set:\n\n  {}",
         consent::line(config, &left)
     );
-    Some(Rule::RenamedVolume.refuse(warning, &remedy))
+    Some(Rule::DataLeftBehind.refuse(warning, &remedy))
 }
 
 /// Passes a new app's declaration to the destroy of the app that it may replace. That destroy comes first, and would

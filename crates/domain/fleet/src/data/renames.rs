@@ -55,13 +55,9 @@ impl Layout {
             .any(|old| new.iter().all(|one| one.name != old.name))
     }
 
-    /// Returns the names of the volumes that the app gives up while it gets others. A mere removal is no exchange.
-    pub fn exchanged(&self, before: &Self) -> Vec<String> {
-        let names = |of: &Self| BTreeSet::from_iter(of.volumes.keys().map(|key| of.name_of(key)));
-        let kept = names(self);
-        if kept.is_subset(&names(before)) {
-            return Vec::new();
-        }
+    /// Returns the names of the volumes that the app gives up.
+    pub fn given_up(&self, before: &Self) -> Vec<String> {
+        let kept = BTreeSet::from_iter(self.volumes.keys().map(|key| self.name_of(key)));
         // A shared volume stays with its stack, so it counts only if another one takes its place.
         let counted = before.volumes.iter().filter(|(key, (path, shared))| {
             shared.is_none()
@@ -70,7 +66,8 @@ impl Layout {
         });
         counted
             .map(|(key, _)| before.name_of(key))
-            .filter(|name| !kept.contains(name))
+            // The preflight refuses to drop a kept root disk under the same name.
+            .filter(|name| !kept.contains(name) && (self.app != before.app || !is_root_disk(name)))
             .collect()
     }
 
@@ -243,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_volume_with_a_successor_counts_as_exchanged() {
+    fn each_own_volume_that_is_gone_counts_as_given_up() {
         for (before, after, left) in [
             ("db s a:/x b:/y", "pg s a:/x b:/y", "db-a db-b"),
             ("db s a:/x b:/y", "db s c:/z b:/y", "db-a"),
@@ -251,11 +248,11 @@ mod tests {
             ("db s a:/x:files", "db s b:/x:media", "stack.s.files"),
             ("db s a:/x:files", "pg s b:/x:files", ""),
             ("db s a:/x:files", "db s b:/y", ""),
-            ("db s a:/x b:/y", "db s b:/y", ""),
+            ("db s a:/x b:/y", "db s b:/y", "db-a"),
             ("db s a:/x", "db s a:/z b:/y", ""),
         ] {
             assert_eq!(
-                layout(after).exchanged(&layout(before)).join(" "),
+                layout(after).given_up(&layout(before)).join(" "),
                 left,
                 "{before} to {after}"
             );

@@ -1,15 +1,24 @@
-//! Warns about a change of `volumes` after which an app doesn't find its present data, and about a change of
+//! Finds a change of `volumes` after which an app doesn't find its present data, and a change of
 //! `files` that its volume hides.
 
 use domain_fleet::facts::Facts;
 use domain_spec::app::mount::is_within;
-use domain_spec::app::{AppSpec, StackMount};
+use domain_spec::app::{AppSpec, StackMount, volume_name};
+use domain_spec::stack;
 use domain_spec::value::issue::{Issue, attribute, element};
 
 use super::image_volumes::unkept;
 
-/// Warns about each VOLUME of the image that `spec` keeps and `before` doesn't. Its data ends with the running workload.
-pub fn first_kept(spec: &AppSpec, before: &AppSpec, facts: &Facts) -> Vec<Issue> {
+/// Data that an app has now, and won't find after a change.
+#[derive(Debug, PartialEq, Eq)]
+pub struct LeftBehind {
+    /// The path of a VOLUME, or the name of a volume in Incus.
+    pub data: String,
+    pub issue: Issue,
+}
+
+/// Returns each VOLUME of the image that `spec` keeps and `before` doesn't. Its data ends with the running workload.
+pub fn first_kept(spec: &AppSpec, before: &AppSpec, facts: &Facts) -> Vec<LeftBehind> {
     let Some(config) = &spec.image.config else {
         return Vec::new();
     };
@@ -32,15 +41,20 @@ pub fn first_kept(spec: &AppSpec, before: &AppSpec, facts: &Facts) -> Vec<Issue>
         )
     };
     let kept = earlier.difference(&now).filter(|path| !is_cache(path));
-    kept.map(warning).collect()
+    let left = |path: &String| LeftBehind {
+        data: path.clone(),
+        issue: warning(path),
+    };
+    kept.map(left).collect()
 }
 
-/// Warns about each volume that gets another path. A program that still uses the old path starts empty.
-pub fn new_paths(spec: &AppSpec, before: &AppSpec) -> Vec<Issue> {
+/// Returns each volume that gets another path. A program that still uses the old path starts empty.
+pub fn new_paths(spec: &AppSpec, before: &AppSpec) -> Vec<LeftBehind> {
     let changed = spec.volumes.iter().filter_map(|(name, volume)| {
         let (old, new) = (&before.volumes.get(name)?.path, &volume.path);
-        (old != new).then(|| {
-            Issue::new(
+        (old != new).then(|| LeftBehind {
+            data: volume_name(&before.name, None, name),
+            issue: Issue::new(
                 attribute("volumes"),
                 format!("The files of app {} move from {old:?} to {new:?}", spec.name),
                 format!(
@@ -53,12 +67,13 @@ pub fn new_paths(spec: &AppSpec, before: &AppSpec) -> Vec<Issue> {
     changed.chain(new_subpaths(spec, before)).collect()
 }
 
-fn new_subpaths(spec: &AppSpec, before: &AppSpec) -> impl Iterator<Item = Issue> {
+fn new_subpaths(spec: &AppSpec, before: &AppSpec) -> impl Iterator<Item = LeftBehind> {
     let folder = |mount: &StackMount| format!("/{}", mount.subpath.as_deref().unwrap_or_default());
     spec.stack_volumes.values().filter_map(move |new| {
         let old = before.stack_volumes.values().find(|old| old.path == new.path && old.volume == new.volume)?;
-        (old.subpath != new.subpath).then(|| {
-            Issue::new(
+        (old.subpath != new.subpath).then(|| LeftBehind {
+            data: stack::volume_name(spec.stack.as_deref().unwrap_or_default(), &new.volume),
+            issue: Issue::new(
                 attribute("volumes"),
                 format!("App {} gets other files in {:?}", spec.name, new.path),
                 format!("It mounts {:?} of volume {}, and its present files stay in {:?}. To keep them, change `subpath` back.", folder(new), new.volume, folder(old)),

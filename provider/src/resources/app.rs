@@ -29,14 +29,15 @@ use std::mem;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use domain_fleet::unit::Unit;
 use tfplugin::{
     Applied, Call, CreateRequest, DeleteRequest, Diagnostic, Diagnostics, ImportRequest, Imported,
     Plan, ReadRequest, ReadState, Resource, Schema, UpdateRequest, Value,
 };
 
 use super::deposed::Deposed;
-use super::standby;
 use super::unfinished::Unfinished;
+use super::{creates, standby};
 use crate::resources::private_state::cluster_in_fields;
 use crate::session::{NoCluster, Session};
 use crate::{diagnose, first_plan, strict};
@@ -119,11 +120,12 @@ impl Resource for App {
         let spec = model::declared(config).spec().ok();
         let of_new_app = async {
             if prior.is_null() {
-                let (mut found, missed) = tokio::join!(
+                let (mut found, missed, existing) = tokio::join!(
                     first_plan::check(&self.session, spec.as_ref()),
-                    first_stop::check(&self.session, config)
+                    first_stop::check(&self.session, config),
+                    creates::check(&self.session, Unit::App, config)
                 );
-                found.extend(missed);
+                found.extend(missed.into_iter().chain(existing));
                 found
             } else {
                 Diagnostics::new()
@@ -154,7 +156,7 @@ impl Resource for App {
         };
         let of_standby = async {
             let mut found =
-                standby::warnings(&self.session, domain_fleet::unit::Unit::App, config, prior)
+                standby::warnings(&self.session, Unit::App, config, prior)
                     .await;
             if let Some(spec) = &spec {
                 let planned = self.planned.in_stack_of(spec);
@@ -165,7 +167,7 @@ impl Resource for App {
         let of_move = async {
             let name = prior.attr("name").as_str().map(str::to_owned);
             let members = [prior, config].map(|object| object.attr("placement").attr("member"));
-            let unit = name.map(domain_fleet::unit::Unit::App);
+            let unit = name.map(Unit::App);
             Diagnostics::from_iter(
                 super::interruptions::of_move(&self.session, unit, members).await,
             )
@@ -201,6 +203,7 @@ impl Resource for App {
     }
 
     async fn read(&self, request: ReadRequest, _call: &Call) -> ReadState {
+        self.session.in_state.add(Unit::App, &request.current);
         self.refresh(request).await
     }
 
@@ -292,6 +295,7 @@ impl App {
         plan.diagnostics.extend(moved);
         plan.diagnostics.extend(self.planned.check_rename(plan));
         self.deposed.record(plan);
+        self.session.in_state.add(Unit::App, plan.prior);
         plan::plan(plan, is_isolated);
         refusals::note_successor(&self.session, plan);
         if plan.attr_changed("image") {

@@ -2,6 +2,7 @@
 
 mod app;
 mod cluster_member;
+pub(crate) mod creates;
 mod deposed;
 mod devices;
 mod image_home;

@@ -87,6 +87,7 @@ impl Resource for Stack {
     fn plan(&self, plan: &mut Plan<'_>) {
         self.session.stacks.add_stack(plan.config);
         self.deposed.record(plan);
+        self.session.in_state.add(Unit::Stack, plan.prior);
         plan::plan(plan);
     }
 
@@ -145,6 +146,9 @@ impl Resource for Stack {
         let members = [prior.attr("member"), config.attr("member")];
         diagnostics.extend(super::interruptions::of_move(&self.session, unit, members).await);
         diagnostics.extend(diagnose::warnings(&warnings));
+        if prior.is_null() {
+            diagnostics.extend(super::creates::check(&self.session, Unit::Stack, config).await);
+        }
         if self.session.first_plan.has_ended() {
             return diagnostics;
         }
@@ -168,6 +172,7 @@ impl Resource for Stack {
     }
 
     async fn read(&self, request: ReadRequest, _call: &Call) -> ReadState {
+        self.session.in_state.add(Unit::Stack, &request.current);
         let mut read = ReadState {
             state: request.current,
             private: request.private,

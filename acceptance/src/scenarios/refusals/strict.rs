@@ -81,13 +81,16 @@ pub(super) fn data(context: &Context) -> Result<()> {
     ensure!(observer.workloads("db")?.is_empty(), "a refused app runs");
     workspace.deploy(&app("db", "data", &format!("{of_path}\non_destroy = {{}}")))?;
     let before = running()?;
+    workspace
+        .shell("tofu plan -no-color -state=lost.tfstate")?
+        .says("creates what exists already")?;
     // OpenTofu sees no change in this typo.
     expect_refusal(
         &workspace,
         &app("db", "data", &format!("{of_path}\n{typo}")),
         "`delete_volumes`",
     )?;
-    replace(&workspace, "homelab_app.db")?.says("`delete_volumes`")?;
+    replace(&workspace, "homelab_app.db")?.says("`delete_volumes`")?.says_not("exists already")?;
     expect_refusal(&workspace, &app("db", "files", &of_path), &of_data)?;
     expect_refusal(&workspace, &app("pg", "data", &of_path), &of_data)?;
     let edited = |more: &str, old: &str, new: &str| app("db", "data", more).replace(old, new);

@@ -140,8 +140,8 @@ impl Reporter {
         let declared = settings.and_then(|one| one.status_hosts.clone());
         status.hosts = declared.or_else(|| {
             let members = view.members.iter().map(|one| one.name.clone());
-            let own = [status.member.clone(), "localhost".to_owned()];
-            Some(members.chain(own).collect())
+            let own = status.member.clone().into_iter();
+            Some(members.chain(own).chain(["localhost".to_owned()]).collect())
         });
         (status.read_error, status.fleet) = (None, fleet);
         self.page.configure(cluster, view, pass, port);

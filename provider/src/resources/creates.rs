@@ -4,11 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use domain_fleet::unit::Unit;
-use domain_workloads::stack::admit;
 use tfplugin::{Diagnostic, Value};
 
 use super::protection::look;
-use crate::diagnose;
 use crate::session::Session;
 
 /// The apps and stacks of the state, as far as this process has seen them. OpenTofu plans a replacement like a new
@@ -43,8 +41,11 @@ pub(super) async fn check(
         Unit::Stack(_) => look.fleet.stack(name)?.created.is_some(),
     };
     if session.in_state.units().contains(&unit) {
-        let issue = admit::check_no_apps(name, &look.fleet).filter(|_| matches!(unit, Unit::Stack(_)));
-        return issue.map(diagnose::warning);
+        let has_apps = matches!(unit, Unit::Stack(_)) && look.fleet.apps_of(name).next().is_some();
+        return has_apps.then(|| {
+            Diagnostic::warning(format!("Stack {name} can't be replaced while it has apps"))
+                .detail("The apply refuses to destroy it, unless it destroys those apps first. Replace the apps instead.")
+        });
     }
     // The summary has no name, so OpenTofu merges the warnings of a whole project.
     exists.then(|| {

@@ -36,6 +36,15 @@ pub fn is_ours(name: &str) -> bool {
     name.starts_with(PREFIX)
 }
 
+/// Whether [`of`] gives this name to the bridge of an app or an isolated stack.
+pub fn is_of_apps(name: &str) -> bool {
+    let has_id = |prefix: &str, length: usize| {
+        let id = name.strip_prefix(prefix);
+        id.is_some_and(|id| id.len() == length && id.bytes().all(|digit| digit.is_ascii_hexdigit()))
+    };
+    has_id(PREFIX, 7) || has_id(STACK_PREFIX, 6)
+}
+
 /// Returns what stands for a stack where the functions for bridges take the name of an app.
 pub fn stack_owner(stack: &str) -> String {
     format!("{STACK_OWNER}{stack}")
@@ -59,4 +68,20 @@ pub fn network_id(bridge: &str) -> Option<&str> {
     bridge
         .strip_prefix(NETWORK_PREFIX)
         .filter(|id| id.len() == 6 && id.bytes().all(|digit| digit.is_ascii_hexdigit()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_bridges_of_apps_and_stacks_count_as_such() {
+        let names = [
+            of("default/web"),
+            of_stack("default", "wiki"),
+            of_network("default", "web"),
+            "homelab-private".to_owned(),
+        ];
+        assert_eq!(names.map(|name| is_of_apps(&name)), [true, true, false, false]);
+    }
 }

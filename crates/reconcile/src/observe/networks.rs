@@ -2,10 +2,11 @@
 //! of profiles. Each app or stack may have a bridge of its own, so those are read from the kernel's state instead.
 
 use core::time::Duration;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use domain_spec::bridge_name;
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use incus::network::{self, Network, NetworkState};
 use tokio::sync::Mutex;
@@ -13,7 +14,6 @@ use tokio::sync::Mutex;
 use crate::cluster::Cluster;
 use crate::cluster::single_flight::SingleFlight;
 use crate::error::Error;
-use crate::store;
 
 const CONCURRENT_READS: usize = 8;
 
@@ -56,15 +56,7 @@ pub(crate) async fn of_project(cluster: &Cluster, project: &str) -> Result<Vec<N
         Err(error) if error.is_not_found() => Vec::new(),
         names => names?,
     };
-    // A restricted client may not read the fleet.
-    let own = match store::known_fleet(cluster).await {
-        Ok(fleet) => fleet.own_bridges(&cluster.project),
-        Err(_) => BTreeSet::new(),
-    };
-    let reads = names.into_iter().map(|name| {
-        let is_own = own.contains(&name);
-        read_one(cluster, project, name, is_own)
-    });
+    let reads = names.into_iter().map(|name| read_one(cluster, project, name));
     let reads = stream::iter(Vec::from_iter(reads)).buffered(CONCURRENT_READS);
     let networks: Vec<Option<Network>> = reads.try_collect().await?;
     Ok(networks.into_iter().flatten().collect())
@@ -74,10 +66,9 @@ async fn read_one(
     cluster: &Cluster,
     project: &str,
     name: String,
-    is_own: bool,
 ) -> Result<Option<Network>, Error> {
     // The bridge is down on a member that is evacuated or starting.
-    if is_own
+    if bridge_name::is_of_apps(&name)
         && let Ok(state) = cluster.client.send(network::state(project, &name)).await
         && let Some(config) = addresses(&state)
     {

@@ -6,7 +6,7 @@
 //! A process therefore defines its bridge as pending first, and continues only if no other bridge is unfinished after that.
 
 use core::time::Duration;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use domain_fleet::observation::Member;
 use domain_spec::bridge_name::is_ours;
@@ -16,33 +16,49 @@ use tokio::time::{Instant, sleep};
 use super::{PROJECT, delete, get, name};
 use crate::cluster::Cluster;
 use crate::error::Error;
-use crate::observe::networks;
 use crate::service::owner;
+use crate::store;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A bridge that stays unfinished for this time was left by an interrupted create.
 const CREATE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The unfinished bridges of other apps, each with the time at which this process has first seen it.
+/// What this process has seen of the bridges that no app has published yet.
 #[derive(Default)]
-pub(in crate::service) struct UnfinishedBridges(BTreeMap<String, Instant>);
+pub(in crate::service) struct UnfinishedBridges {
+    /// Each with the time at which this process has first seen it.
+    unfinished: BTreeMap<String, Instant>,
+    /// Incus searches all profiles to show a network, so these are not read again.
+    finished: BTreeSet<String>,
+}
 
 impl UnfinishedBridges {
     /// Returns the lowest name of a bridge besides `own` that a process may be creating now.
     async fn in_progress(&mut self, cluster: &Cluster, own: &str) -> Result<Option<String>, Error> {
-        let mut networks = networks::of_project(cluster, PROJECT).await?;
-        networks.retain(|one| {
-            one.managed && one.status != "Created" && is_ours(&one.name) && one.name != own
-        });
-        let first_seen = |name: &str| self.0.get(name).copied().unwrap_or_else(Instant::now);
-        self.0 = BTreeMap::from_iter(
-            networks
-                .iter()
-                .map(|one| (one.name.clone(), first_seen(&one.name))),
-        );
+        let names = cluster.client.send(network::names(PROJECT)).await?;
+        self.finished.retain(|name| names.contains(name));
+        let fleet = store::known_fleet(cluster).await?;
+        let published = fleet.own_bridges(&cluster.project);
+        let mut unfinished = BTreeMap::new();
+        for name in names {
+            let is_finished = published.contains(&name) || self.finished.contains(&name);
+            if !is_ours(&name) || name == own || is_finished {
+                continue;
+            }
+            match cluster.client.send(network::get(PROJECT, &name)).await {
+                Ok(one) if one.managed && one.status != "Created" => {
+                    let since = self.unfinished.get(&name).copied();
+                    unfinished.insert(name, since.unwrap_or_else(Instant::now));
+                }
+                Ok(_) => drop(self.finished.insert(name)),
+                Err(error) if error.is_not_found() => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        self.unfinished = unfinished;
         let recent = self
-            .0
+            .unfinished
             .iter()
             .find(|(_, since)| since.elapsed() < CREATE_TIMEOUT);
         Ok(recent.map(|(name, _)| name.clone()))

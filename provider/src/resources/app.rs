@@ -155,9 +155,7 @@ impl Resource for App {
             )
         };
         let of_standby = async {
-            let mut found =
-                standby::warnings(&self.session, Unit::App, config, prior)
-                    .await;
+            let mut found = standby::warnings(&self.session, Unit::App, config, prior).await;
             if let Some(spec) = &spec {
                 let planned = self.planned.in_stack_of(spec);
                 found.extend(standby::check_app(&self.session, spec, &planned).await);

@@ -134,7 +134,11 @@ fn seed(run: Conformance, folder: &tempfile::TempDir) -> Conformance {
         .hint(
             name,
             "encrypt_to",
-            [Value::Null, Value::List(Vec::new()), Value::List(vec![recipient.into()])],
+            [
+                Value::Null,
+                Value::List(Vec::new()),
+                Value::List(vec![recipient.into()]),
+            ],
         )
         .hint(name, "machine.dhcp", [Value::Null, true.into()])
 }

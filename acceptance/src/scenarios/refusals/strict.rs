@@ -90,7 +90,9 @@ pub(super) fn data(context: &Context) -> Result<()> {
         &app("db", "data", &format!("{of_path}\n{typo}")),
         "`delete_volumes`",
     )?;
-    replace(&workspace, "homelab_app.db")?.says("`delete_volumes`")?.says_not("exists already")?;
+    replace(&workspace, "homelab_app.db")?
+        .says("`delete_volumes`")?
+        .says_not("exists already")?;
     expect_refusal(&workspace, &app("db", "files", &of_path), &of_data)?;
     expect_refusal(&workspace, &app("pg", "data", &of_path), &of_data)?;
     let edited = |more: &str, old: &str, new: &str| app("db", "data", more).replace(old, new);

@@ -82,6 +82,9 @@ mod tests {
             of_network("default", "web"),
             "homelab-private".to_owned(),
         ];
-        assert_eq!(names.map(|name| is_of_apps(&name)), [true, true, false, false]);
+        assert_eq!(
+            names.map(|name| is_of_apps(&name)),
+            [true, true, false, false]
+        );
     }
 }

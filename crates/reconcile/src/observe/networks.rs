@@ -56,7 +56,9 @@ pub(crate) async fn of_project(cluster: &Cluster, project: &str) -> Result<Vec<N
         Err(error) if error.is_not_found() => Vec::new(),
         names => names?,
     };
-    let reads = names.into_iter().map(|name| read_one(cluster, project, name));
+    let reads = names
+        .into_iter()
+        .map(|name| read_one(cluster, project, name));
     let reads = stream::iter(Vec::from_iter(reads)).buffered(CONCURRENT_READS);
     let networks: Vec<Option<Network>> = reads.try_collect().await?;
     Ok(networks.into_iter().flatten().collect())

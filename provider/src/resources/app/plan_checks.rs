@@ -93,7 +93,9 @@ pub(super) async fn check(
     };
     let new_paths = before.map(|before| {
         let mut found = announced(changed_mounts::new_paths(spec, &before));
-        found.extend(diagnose::warnings(&changed_mounts::ignored_files(spec, &before)));
+        found.extend(diagnose::warnings(&changed_mounts::ignored_files(
+            spec, &before,
+        )));
         found
     });
     finished

@@ -43,10 +43,16 @@ pub(super) async fn of_apply(
     };
     let before = declared(prior).spec().ok();
     if let Some(before) = &before {
-        found.extend(of_mounts(session, config, changed_mounts::new_paths(&spec, before)));
+        found.extend(of_mounts(
+            session,
+            config,
+            changed_mounts::new_paths(&spec, before),
+        ));
     }
     let is_repair = digest == prior.attr("image_digest")
-        && before.as_ref().is_some_and(|before| before.declares_same(&spec));
+        && before
+            .as_ref()
+            .is_some_and(|before| before.declares_same(&spec));
     if !is_repair
         && let Some(spec) = Box::pin(plan_checks::with_image_config(
             session,
@@ -96,7 +102,11 @@ pub(super) fn of_image(spec: &AppSpec, config: &Value, losses: &[Loss]) -> Diagn
 }
 
 /// Returns an error for each one that `start_without` lacks. Without strict mode, returns warnings.
-pub(super) fn of_mounts(session: &Session, config: &Value, mut found: Vec<LeftBehind>) -> Diagnostics {
+pub(super) fn of_mounts(
+    session: &Session,
+    config: &Value,
+    mut found: Vec<LeftBehind>,
+) -> Diagnostics {
     found.retain(|left| !consent::is_given(config, &left.data));
     let all = Vec::from_iter(found.iter().map(|left| left.data.clone()));
     let remedy = format!("To go on, set:\n\n  {}", consent::line(config, &all));
@@ -114,7 +124,9 @@ fn of_rename(config: &Value, prior: &Value) -> Option<Diagnostic> {
     left.first()?;
     let issues = new.warnings(&before, &[]);
     // In a plan, the refusal takes the place of the warnings with its summary.
-    let summary = issues.first().map_or_else(|| before.left_behind(), |first| first.summary.clone());
+    let summary = issues
+        .first()
+        .map_or_else(|| before.left_behind(), |first| first.summary.clone());
     let details = Vec::from_iter(issues.into_iter().map(|issue| issue.detail));
     let warning = Diagnostic::warning(summary)
         .detail(details.join("\n\n"))

@@ -176,9 +176,12 @@ async fn a_probe_that_reaches_no_online_member_proves_nothing() {
     let look = snapshot::read(&site.cluster).await.expect("a look");
     let dead = &look.listing.urls["m3"];
     let only = |is_dead: bool| {
-        async move |address: String| match dead.ends_with(&address) == is_dead {
-            true => Answer::Accepted,
-            false => Answer::Nothing,
+        async move |address: String| {
+            if dead.ends_with(&address) == is_dead {
+                Answer::Accepted
+            } else {
+                Answer::Nothing
+            }
         }
     };
     assert!(reaches_members(&look, only(false)).await);

@@ -19,7 +19,10 @@ fn the_first_volume_at_a_path_warns_about_the_data_that_is_there() {
         assert_eq!(found.len(), warnings, "{old:?} {new:?}");
         for left in found {
             assert_eq!(left.data, "/srv/data");
-            assert!(left.issue.detail.contains("tar -C /srv/data -c"), "{left:?}");
+            assert!(
+                left.issue.detail.contains("tar -C /srv/data -c"),
+                "{left:?}"
+            );
         }
     }
 }
@@ -41,5 +44,10 @@ fn a_volume_with_another_path_gets_a_warning() {
     spec.volumes.get_mut("/pg/data").expect("a volume").path = "/pg".to_owned();
     let found = new_paths(&spec, &before);
     assert_eq!(found.len(), 1);
-    assert!(found[0].issue.summary.ends_with(r#"from "/pg/data" to "/pg""#));
+    assert!(
+        found[0]
+            .issue
+            .summary
+            .ends_with(r#"from "/pg/data" to "/pg""#)
+    );
 }

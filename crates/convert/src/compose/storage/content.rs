@@ -124,21 +124,8 @@ impl ConfigFile {
         (user != 0).then(|| format!("{user}:{group}"))
     }
 
-    /// Returns the mode of a file that other users may not read.
-    #[cfg(unix)]
-    pub(super) fn private_mode(&self) -> Option<String> {
-        use std::os::unix::fs::MetadataExt as _;
-        let mode = self.metadata.mode() & 0o777;
-        (mode & 0o004 == 0).then(|| format!("{mode:04o}"))
-    }
-
     #[cfg(not(unix))]
     pub(super) fn owner(&self) -> Option<String> {
-        None
-    }
-
-    #[cfg(not(unix))]
-    pub(super) fn private_mode(&self) -> Option<String> {
         None
     }
 }

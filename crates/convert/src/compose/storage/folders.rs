@@ -112,10 +112,6 @@ pub(super) fn add(
         if let Some(owner) = one.owner().filter(|_| !mount.is_read_only) {
             file.set("owner", owner);
         }
-        // Without its owner, a private file would be closed to an app that doesn't run as root.
-        if let Some(mode) = one.private_mode().filter(|_| !mount.is_read_only) {
-            file.set("mode", mode);
-        }
         match volume {
             Some(volume) if file.get("secret").is_some() => context.report.warn(location, format!("Each upgrade resets {}, because it has a secret. If the app edits or shares it, remove it from `files` and copy it into the volume {volume}.", one.target)),
             Some(_) => {

@@ -110,8 +110,9 @@ fn a_private_file_keeps_its_mode_with_its_owner() {
             fs::set_permissions(file, fs::Permissions::from_mode(0o640)).expect("a mode");
         })
     };
-    converted("./config:/config").has(r#"mode = "0640""#);
-    converted("./config:/config:ro").lacks("0640");
+    for volume in ["./config:/config", "./config:/config:ro"] {
+        converted(volume).has(r#"mode = "0640", owner = ""#);
+    }
 }
 
 #[test]

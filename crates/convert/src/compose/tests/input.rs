@@ -51,12 +51,12 @@ fn env_file_loses_to_environment_and_a_missing_one_becomes_a_variable() {
     project(
         &[
             ("compose.yaml", &compose),
-            ("a.env", "A=file\nB=file"),
+            ("a.env", "A=/file\nB=/file"),
             (".env", "INHERITED=1\nUNUSED=2"),
         ],
         |_| {},
     )
-    .has(r#"environment = { A = "own", B = "file", INHERITED = var.inherited }"#)
+    .has(r#"environment = { A = "own", B = "/file", INHERITED = var.inherited }"#)
     .has("secrets_wo = var.gone_env")
     .lacks("unused");
 }

@@ -17,17 +17,17 @@ fn an_included_file_has_its_own_folder_and_the_including_file_wins() {
             "compose.yaml",
             "include: [sub/part.yaml]\nservices: {web: {environment: {C: '${OWN:+leaked}main'}}}",
         ),
-        (".env", "BOTH=outer"),
+        (".env", "BOTH=/outer"),
         ("sub/.env", "BOTH=inner\nOWN=own\nCONF=../conf/a.conf"),
         ("sub/part.yaml", &part),
-        ("sub/app.env", "D=file"),
+        ("sub/app.env", "D=/file"),
         ("conf/a.conf", "a"),
     ]);
     outcome
-        .has(r#"default = "outer""#)
+        .has(r#"default = "/outer""#)
         .has(r#"default = "own""#)
         .has(r#"C = "main""#)
-        .has(r#"D = "file""#)
+        .has(r#"D = "/file""#)
         .lacks("inner");
     assert_eq!(outcome.copies, ["files/conf/a.conf"]);
 }
@@ -47,9 +47,9 @@ fn an_include_takes_overrides_a_folder_and_env_files() {
         ("c/.env", "A=unread"),
         ("c/x.conf", "x"),
         ("c/y.conf", "y"),
-        ("d.env", "A=named"),
+        ("d.env", "A=/named"),
     ]);
-    outcome.has(r#"default = "named""#);
+    outcome.has(r#"default = "/named""#);
     assert_eq!(outcome.copies, ["files/c/x.conf", "files/c/y.conf"]);
 }
 

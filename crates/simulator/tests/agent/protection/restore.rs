@@ -101,7 +101,8 @@ async fn three_snapshots_stay_and_also_the_one_before_a_failed_upgrade() {
             .expect_err("a broken image");
         site.write(record);
     }
-    assert_eq!(count(), 4);
+    // The fifth has the previous image.
+    assert_eq!(count(), 5);
     let kept = site.points(&db(), PointKind::Upgrade).await.remove(3);
     site.expect_in_status(&format!("run `homelabctl restore db {}`", kept.id))
         .await;

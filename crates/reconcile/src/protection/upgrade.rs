@@ -4,15 +4,15 @@ use domain_fleet::data::point::PointKind;
 use domain_fleet::store::failed_upgrades::FailedUpgrades;
 use domain_fleet::store::{AppRecord, Fleet};
 use domain_fleet::unit::Unit;
-use domain_protection::snapshot::must_wait;
+use domain_protection::snapshot::{FREEZE_TIMEOUT, must_wait};
 use domain_protection::upgrade::{self, MAX_DEFAULT_COPY, Reason};
 use domain_spec::app::AppSpec;
 use domain_workloads::rollout::PROBE_INTERVAL;
 use incus::operation::{self, Operation, Progress};
 use tokio::time::sleep;
 
-use super::record;
 use super::snapshot::{self, Subject, log_leftover};
+use super::{freeze, record};
 use crate::app::volume::counted_bytes;
 use crate::cluster::Cluster;
 use crate::context::Context;
@@ -30,11 +30,28 @@ pub(crate) async fn prepare(
     run: &str,
 ) -> Result<(), Error> {
     keep_failed(&context.cluster, &spec.name, fleet).await?;
+    let units = upgrade::units(spec, fleet);
     let Some(reason) = upgrade::before_publish(spec, before, fleet) else {
+        // Without an agent, nobody else ends the freeze of an apply that was killed.
+        for unit in units.iter().filter(|_| fleet.agent().is_none()) {
+            if fleet.data_of(unit).is_some_and(|one| one.freeze.is_some()) {
+                let thaw = freeze::prevent(context, unit, 2 * FREEZE_TIMEOUT, async {});
+                Box::pin(thaw).await;
+            }
+        }
         return Ok(());
     };
-    for unit in upgrade::units(spec, fleet) {
-        Box::pin(take_snapshot(context, &unit, run, reason)).await?;
+    // After another apply, the caller's next step fails with the right message.
+    let is_overtaken = |now: &Fleet| {
+        let record = now.apps.get(&spec.name);
+        record.is_some_and(|record| record.revision() != before.revision())
+    };
+    for unit in &units {
+        let taken = Box::pin(take_snapshot(context, unit, run, reason, is_overtaken)).await;
+        let now = async || crate::store::read_fleet(&context.cluster).await;
+        if taken.is_err() && !now().await.is_ok_and(|now| is_overtaken(&now)) {
+            return taken;
+        }
     }
     Ok(())
 }
@@ -52,6 +69,7 @@ pub(crate) async fn before_first_edit(context: &Context, spec: &AppSpec) -> Resu
         &Unit::of(spec),
         &format!("{} {}", spec.name, record.revision()),
         Reason::Declared,
+        |_| false,
     )
     .await
 }
@@ -60,7 +78,7 @@ pub(crate) async fn before_first_edit(context: &Context, spec: &AppSpec) -> Resu
 pub(crate) async fn before_job(context: &Context, unit: &Unit) -> Result<(), Error> {
     let fleet = crate::operation::before_apply(context, unit).await?;
     if let Some(reason) = upgrade::before_job(unit, &fleet) {
-        take_snapshot(context, unit, &context.cluster.run.id, reason).await?;
+        take_snapshot(context, unit, &context.cluster.run.id, reason, |_| false).await?;
     }
     Ok(())
 }
@@ -115,12 +133,16 @@ async fn take_snapshot(
     unit: &Unit,
     run: &str,
     reason: Reason,
+    is_needless: impl Fn(&Fleet) -> bool,
 ) -> Result<(), Error> {
     let subject = loop {
         // The operations come first, so that one that ends in between is not missed.
         let switching = retry_transient(|| switching_instances(&context.cluster)).await?;
         let subject = Subject::read(context, unit).await?;
-        if subject.volumes.is_empty() || subject.record.upgrade_run.as_deref() == Some(run) {
+        if subject.volumes.is_empty()
+            || subject.record.upgrade_run.as_deref() == Some(run)
+            || is_needless(&subject.site.fleet)
+        {
             return Ok(());
         }
         if !must_wait(&subject.site, &subject.volumes, &switching) {

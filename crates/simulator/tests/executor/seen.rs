@@ -100,6 +100,6 @@ impl Instance {
     }
 
     pub(crate) fn runs(&self) -> bool {
-        self.status == "Running"
+        matches!(self.status.as_str(), "Running" | "Frozen")
     }
 }

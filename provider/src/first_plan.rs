@@ -115,12 +115,14 @@ async fn image(
             LookupResult::Digest(_) | LookupResult::Skipped => return None,
         },
     };
-    let detail = diagnose::app("Planning", &spec.name, &error).detail;
-    Some(
-        Diagnostic::warning(format!("The image {written:?} is not available"))
-            .detail(detail)
-            .at("image"),
-    )
+    Some(unavailable_image(spec, &error))
+}
+
+pub(crate) fn unavailable_image(spec: &AppSpec, error: &Error) -> Diagnostic {
+    let written = spec.image.reference.as_str();
+    Diagnostic::warning(format!("The image {written:?} is not available"))
+        .detail(diagnose::app("Planning", &spec.name, error).detail)
+        .at("image")
 }
 
 /// Turns an error that the apply would report into a plan warning.

@@ -84,6 +84,8 @@ pub(super) fn data(context: &Context) -> Result<()> {
     workspace
         .shell("tofu plan -no-color -state=lost.tfstate")?
         .says("creates what exists already")?;
+    workspace.main(&app("db", "data", &of_path).replace("db:1", "db:l"))?;
+    workspace.expect_changes()?.says("is not available")?;
     // OpenTofu sees no change in this typo.
     expect_refusal(
         &workspace,

@@ -16,6 +16,7 @@ use tokio::time::timeout;
 
 use super::model::declared;
 use crate::diagnose;
+use crate::first_plan::unavailable_image;
 use crate::image_cache::LookupResult;
 use crate::resources::image_home;
 use crate::session::Session;
@@ -75,7 +76,19 @@ pub(super) async fn check(
         }
         Some(found)
     };
+    // `first_plan` checks the image of a new app.
+    let of_tag = async {
+        spec.image.server.as_ref()?;
+        before
+            .as_ref()
+            .filter(|before| !before.names_same_image(spec))?;
+        match session.names.look_up(&cluster, spec).await {
+            LookupResult::Failed(error) => Some(unavailable_image(spec, &error).into()),
+            LookupResult::Digest(_) | LookupResult::Skipped => None,
+        }
+    };
     let checks = tokio::join!(
+        timeout(TIME_LIMIT, of_tag),
         timeout(TIME_LIMIT, features(&cluster, spec)),
         timeout(TIME_LIMIT, project(&cluster, spec)),
         timeout(TIME_LIMIT, of_image),
@@ -84,7 +97,7 @@ pub(super) async fn check(
             Box::pin(expiry(session, &cluster, spec, before.as_ref()))
         ),
     );
-    let finished = <[_; 4]>::from(checks)
+    let finished = <[_; 5]>::from(checks)
         .into_iter()
         .filter_map(|check| check.ok()?);
     let home = match before {

@@ -287,6 +287,7 @@ impl Resource for EchoResource {
         ];
         Schema::new(0, "Anything.").attributes([
             Attribute::number("replicas").optional(),
+            Attribute::string("member").optional_computed(),
             Attribute::map("environment", Type::String).optional(),
             Attribute::nested_map("logins", login).optional(),
         ])
@@ -320,6 +321,7 @@ async fn an_update_gets_no_ignored_change_and_all_write_only_values() {
         Value::from_json(&json, &schema.object_type()).expect("a value of the schema")
     };
     let planned = object(serde_json::json!({
+        "member": "chosen",
         "replicas": 2,
         "environment": { "MODE": "kept", "TZ": "CET" },
         "logins": { "a": { "user": "kept", "id": "1" }, "b": { "user": "kept", "id": "2" } },

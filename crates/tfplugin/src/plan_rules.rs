@@ -65,9 +65,10 @@ fn fill_defaults(attributes: &[Attribute], config: &Value, planned: &mut Members
 pub(crate) fn planned_config(attributes: &[Attribute], config: &Value, planned: &Value) -> Value {
     let member = |attribute: &Attribute| {
         let (configured, planned) = (config.attr(&attribute.name), planned.attr(&attribute.name));
-        let is_configurable = attribute.required || attribute.optional;
+        // A value that the provider has chosen must not look like one that the user has declared.
+        let is_chosen = attribute.computed && attribute.default.is_none() && configured.is_null();
         let value = match &attribute.kind {
-            _ if attribute.write_only || !is_configurable => configured.clone(),
+            _ if attribute.write_only || is_chosen => configured.clone(),
             Kind::Nested(nesting, _) if *nesting != Nesting::Set && !planned.is_unknown() => {
                 let mut value = planned.clone();
                 for_each_object(attribute, &mut value, |nested, at, members| {

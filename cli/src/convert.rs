@@ -42,7 +42,7 @@ pub(crate) struct Convert {
     /// Print the full report of each project, instead of a summary of all
     #[arg(long)]
     details: bool,
-    /// Ask neither Incus nor a registry. The result then has no snapshots, and no volumes for the VOLUMEs of the images
+    /// Ask neither Incus nor a registry. The result then has no `snapshot_before_upgrade`, and no volumes for the VOLUMEs of the images
     #[arg(long)]
     offline: bool,
     /// In a project of `init` without a proxy, write the module `proxy` for the routes. A folder of projects always gets it

@@ -36,7 +36,8 @@ resource "homelab_app" "this" {
   volumes    = { data = { path = "/data" } }
   on_destroy = var.on_destroy
 
-  start_without = var.start_without
+  snapshot_before_upgrade = var.snapshot_before_upgrade
+  start_without           = var.start_without
 
   backup                    = var.backup
   backup_secrets_wo         = var.backup_secrets

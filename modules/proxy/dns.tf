@@ -122,7 +122,8 @@ resource "homelab_stack" "this" {
   volumes    = { certificates = {} }
   on_destroy = var.on_destroy
 
-  start_without = var.start_without
+  snapshot_before_upgrade = var.snapshot_before_upgrade
+  start_without           = var.start_without
 
   standby                   = var.standby
   backup                    = var.backup

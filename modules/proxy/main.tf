@@ -80,7 +80,8 @@ resource "homelab_app" "this" {
   )
   on_destroy = var.on_destroy
 
-  start_without = var.start_without
+  snapshot_before_upgrade = local.has_dns ? null : var.snapshot_before_upgrade
+  start_without           = var.start_without
 
   # With the DNS challenge, the stack has the member, the copies and the backups.
   stack                     = one(homelab_stack.this[*].name)

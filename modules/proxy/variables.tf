@@ -152,6 +152,12 @@ variable "private_networks" {
   default     = null
 }
 
+variable "snapshot_before_upgrade" {
+  description = "Whether an apply takes a snapshot before a change, as `snapshot_before_upgrade` of homelab_app."
+  type        = bool
+  default     = null
+}
+
 variable "start_without" {
   description = "The data that an apply may leave behind in strict mode, as `start_without` of homelab_app."
   type        = list(string)

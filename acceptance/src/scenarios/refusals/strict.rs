@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 
 use crate::lab::{Incus, Kind, Lab, POOL};
 use crate::scenario::Context;
-use crate::scenarios::{NOT_STRICT, provider_for};
+use crate::scenarios::{NOT_STRICT, exec_in, provider_for};
 use crate::workspace::{Run, Workspace};
 
 const REFUSES: &str = "the apply refuses";
@@ -122,6 +122,18 @@ pub(super) fn data(context: &Context) -> Result<()> {
     workspace.deploy(&with_secret("leaked", 1))?;
     expect_refusal(&workspace, &with_secret("new", 1), "secrets_wo_version = 2")?;
     workspace.deploy(&with_secret("new", 2))?;
+
+    // The lab's pool has the driver dir, and the file is sparse.
+    registry.push_as("db", "2", Kind::WithVolume("/srv"), "v2")?;
+    let workload = observer.only_workload("db")?.name;
+    exec_in(
+        &observer,
+        &workload,
+        "busybox dd of=/kept/large bs=1M seek=1100 count=0",
+    )?;
+    workspace.main(&with_secret("new", 2).replace("db:1", "db:2"))?;
+    workspace.apply_fails_with("has over 1 GiB")?;
+    exec_in(&observer, &workload, "busybox rm /kept/large")?;
     workspace.deploy(&app("db", "files", &of_path))?;
 
     let stack = |more: &str| {

@@ -3,18 +3,19 @@
 use std::collections::BTreeMap;
 
 use domain_fleet::root_disk::carrier::is_root_disk;
+use domain_spec::app::Extension;
 use incus::storage::volume;
-use incus::{file, instance};
+use incus::{Request, file, instance};
 use russh_sftp::client::SftpSession;
 
-use super::{Location, used_bytes};
+use super::{Location, sftp_location, used_bytes};
 use crate::cluster::Cluster;
 use crate::error::Error;
 
 /// What each file takes at least. This also limits the time of a count.
 const BLOCK: u64 = 4096;
 
-/// Returns how many bytes a volume uses, or some number above `limit`. It sees the files that a running container mounts.
+/// Returns how many bytes a volume uses, or some number above `limit`.
 pub(crate) async fn counted_bytes(
     cluster: &Cluster,
     at: Location<'_>,
@@ -25,7 +26,38 @@ pub(crate) async fn counted_bytes(
     if bytes > 0 || is_root_disk(at.name) {
         return Ok(bytes);
     }
+    for (request, top) in ways_in(cluster, at).await? {
+        let session = SftpSession::new(cluster.client.open_stream(request).await?).await;
+        let session = session.map_err(|error| {
+            Error::refused(format!("can't read the volume {}: {error}", at.name))
+        })?;
+        let mut folders = vec![top];
+        while let Some(folder) = folders.pop().filter(|_| bytes <= limit) {
+            // The app may have deleted the folder meanwhile.
+            for entry in session.read_dir(&folder).await.into_iter().flatten() {
+                bytes = bytes.saturating_add(entry.metadata().len().max(BLOCK));
+                if entry.file_type().is_dir() {
+                    folders.push(format!("{folder}/{}", entry.file_name()));
+                }
+            }
+        }
+    }
+    Ok(bytes)
+}
+
+/// Returns the SFTP requests that reach the files, each with their folder. Without SFTP for volumes, those are only the
+/// files that a running container mounts.
+async fn ways_in(cluster: &Cluster, at: Location<'_>) -> Result<Vec<(Request<()>, String)>, Error> {
     let (client, project) = (&cluster.client, &cluster.project);
+    let extensions = &cluster.server().await?.api_extensions;
+    if extensions
+        .iter()
+        .any(|one| one == Extension::VOLUME_SFTP.name)
+        && let Some(at) = sftp_location(cluster, at).await?
+    {
+        let request = at.aim(volume::sftp(project, at.pool, at.name));
+        return Ok(vec![(request, "/".to_owned())]);
+    }
     let seen = client
         .send(at.aim(volume::get(project, at.pool, at.name)))
         .await?;
@@ -41,25 +73,9 @@ pub(crate) async fn counted_bytes(
                 && source.split('/').next() == Some(at.name)
                 && instance.status == "Running"
             {
-                mounts.insert(source, (name, path));
+                mounts.insert(source, (file::sftp(project, name), path));
             }
         }
     }
-    for (instance, path) in mounts.into_values() {
-        let stream = client.open_stream(file::sftp(project, instance)).await?;
-        let session = SftpSession::new(stream).await.map_err(|error| {
-            Error::refused(format!("can't read the files of {instance}: {error}"))
-        })?;
-        let mut folders = vec![path];
-        while let Some(folder) = folders.pop().filter(|_| bytes <= limit) {
-            // The app may have deleted the folder meanwhile.
-            for entry in session.read_dir(&folder).await.into_iter().flatten() {
-                bytes = bytes.saturating_add(entry.metadata().len().max(BLOCK));
-                if entry.file_type().is_dir() {
-                    folders.push(format!("{folder}/{}", entry.file_name()));
-                }
-            }
-        }
-    }
-    Ok(bytes)
+    Ok(mounts.into_values().collect())
 }

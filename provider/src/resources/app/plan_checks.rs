@@ -52,9 +52,13 @@ pub(super) async fn check(
         .as_ref()
         .filter(|before| before.names_same_image(spec) && !follows(spec));
     let digest = same_image.and(prior.attr("image_digest").as_str());
-    let announced = |left| match super::refusals::of_mounts(session, config, left) {
-        refusals if refusals.has_errors() => strict::announce(Diagnostics::new(), refusals),
-        warnings => warnings,
+    let announced = |left| {
+        let found = super::refusals::of_mounts(session, config, left).into_iter();
+        let (refusals, warnings): (Vec<_>, Vec<_>) = found.partition(Diagnostic::is_error);
+        strict::announce(
+            warnings.into_iter().collect(),
+            refusals.into_iter().collect(),
+        )
     };
     let of_image = async {
         let spec = with_image_config(session, &cluster, spec, digest).await?;

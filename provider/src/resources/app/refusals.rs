@@ -101,20 +101,17 @@ pub(super) fn of_image(spec: &AppSpec, config: &Value, losses: &[Loss]) -> Diagn
     losses.zip(free).map(refuse).collect()
 }
 
-/// Returns an error for each one that `start_without` lacks. Without strict mode, returns warnings.
-pub(super) fn of_mounts(
-    session: &Session,
-    config: &Value,
-    mut found: Vec<LeftBehind>,
-) -> Diagnostics {
-    found.retain(|left| !consent::is_given(config, &left.data));
-    let all = Vec::from_iter(found.iter().map(|left| left.data.clone()));
+/// Returns an error for each one that `start_without` lacks. Without strict mode, and for the others, returns warnings.
+pub(super) fn of_mounts(session: &Session, config: &Value, found: Vec<LeftBehind>) -> Diagnostics {
+    let is_refused =
+        |left: &LeftBehind| session.strict.is_on() && !consent::is_given(config, &left.data);
+    let (refused, accepted): (Vec<_>, Vec<_>) = found.into_iter().partition(is_refused);
+    let all = Vec::from_iter(refused.iter().map(|left| left.data.clone()));
     let remedy = format!("To go on, set:\n\n  {}", consent::line(config, &all));
-    let refuse = |left: LeftBehind| match crate::diagnose::warning(left.issue) {
-        warning if session.strict.is_on() => Rule::DataLeftBehind.refuse(warning, &remedy),
-        warning => warning,
-    };
-    found.into_iter().map(refuse).collect()
+    let warning = |left: LeftBehind| crate::diagnose::warning(left.issue);
+    let refusals = refused.into_iter().map(warning);
+    let refusals = refusals.map(|warning| Rule::DataLeftBehind.refuse(warning, &remedy));
+    refusals.chain(accepted.into_iter().map(warning)).collect()
 }
 
 fn of_rename(config: &Value, prior: &Value) -> Option<Diagnostic> {

@@ -50,10 +50,21 @@ pub fn first_kept(spec: &AppSpec, before: &AppSpec, facts: &Facts) -> Vec<LeftBe
 
 /// Returns each volume that gets another path. A program that still uses the old path starts empty.
 pub fn new_paths(spec: &AppSpec, before: &AppSpec) -> Vec<LeftBehind> {
-    let changed = spec.volumes.iter().filter_map(|(name, volume)| {
-        let (old, new) = (&before.volumes.get(name)?.path, &volume.path);
+    let own = spec.volumes.iter().filter_map(|(name, volume)| {
+        let data = volume_name(&before.name, None, name);
+        Some((name, data, &before.volumes.get(name)?.path, &volume.path))
+    });
+    let shared = spec.stack_volumes.iter().filter_map(|(name, mount)| {
+        let old = before
+            .stack_volumes
+            .get(name)
+            .filter(|old| old.volume == mount.volume)?;
+        let data = stack::volume_name(spec.stack.as_deref()?, &mount.volume);
+        Some((name, data, &old.path, &mount.path))
+    });
+    let changed = own.chain(shared).filter_map(|(name, data, old, new)| {
         (old != new).then(|| LeftBehind {
-            data: volume_name(&before.name, None, name),
+            data,
             issue: Issue::new(
                 attribute("volumes"),
                 format!("The files of app {} move from {old:?} to {new:?}", spec.name),

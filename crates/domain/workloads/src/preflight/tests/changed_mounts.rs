@@ -51,3 +51,20 @@ fn a_volume_with_another_path_gets_a_warning() {
             .ends_with(r#"from "/pg/data" to "/pg""#)
     );
 }
+
+#[test]
+fn a_shared_volume_with_another_path_is_left_behind_too() {
+    let mounted = |path: &str| {
+        let mut spec = app("/a", &[]);
+        let mount = serde_json::json!({ "volume": "files", "path": path });
+        let mount = serde_json::from_value(mount).expect("a mount");
+        spec.stack = Some("media".to_owned());
+        spec.stack_volumes.insert("data".to_owned(), mount);
+        spec
+    };
+    let found = new_paths(&mounted("/b"), &mounted("/a"));
+    assert!(
+        matches!(&found[..], [left] if left.data == "stack.media.files"),
+        "{found:?}"
+    );
+}

@@ -49,6 +49,8 @@ pub struct Programs {
     /// The temporary folder with copies of the programs and with the scenarios' workspaces.
     pub folder: TempDir,
     pub build: Build,
+    /// Whether these are the programs of an earlier release.
+    pub is_earlier: bool,
     /// The programs that are already in `folder`. The mutex stays locked while a program is built and copied.
     built: Mutex<BTreeSet<&'static str>>,
 }
@@ -72,6 +74,7 @@ impl Programs {
             .find(|line| line.contains(" v"))
             .unwrap_or("a program without a version");
         Ok(Programs {
+            is_earlier: false,
             tofu_description: format!("{version} ({origin}: {})", tofu.display()),
             tofu,
             folder,
@@ -88,6 +91,7 @@ impl Programs {
             .context("creating a temporary folder")?;
         fs::copy(self.provider(), folder.path().join(PROVIDER)).context("copying the provider")?;
         Ok(Programs {
+            is_earlier: false,
             tofu: program.to_owned(),
             tofu_description: format!("{}", program.display()),
             folder,

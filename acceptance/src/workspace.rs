@@ -8,6 +8,7 @@ use std::fs::{self, File};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
@@ -16,6 +17,7 @@ use serde_json::Value;
 
 use crate::interrupt::Running;
 use crate::process::{self, wait_until};
+use crate::scenarios::NOT_STRICT;
 use crate::tofu::{Build, Programs};
 
 pub use run::Run;
@@ -52,6 +54,7 @@ pub struct Workspace {
     wrapper: Option<(&'static str, String)>,
     /// Whether `tofu init` can install the provider; see [`Workspace::with_mirror`].
     has_mirror: bool,
+    has_earlier_provider: AtomicBool,
     timeout: Duration,
 }
 
@@ -80,6 +83,7 @@ impl Workspace {
             environment: Vec::new(),
             wrapper: None,
             has_mirror: false,
+            has_earlier_provider: AtomicBool::default(),
             timeout: COMMAND_TIMEOUT,
         };
         workspace.use_provider_of(programs)?;
@@ -101,7 +105,22 @@ impl Workspace {
             "provider_installation {{\n  dev_overrides {{\n    \"{HOMELAB}\" = \"{provider}\"\n    \"{TOY}\" = \"{provider}\"\n  }}\n  \
              direct {{}}\n}}\n"
         );
+        self.has_earlier_provider
+            .store(programs.is_earlier, Ordering::Relaxed);
+        if let Ok(text) = fs::read_to_string(self.folder.join("main.tf")) {
+            self.write_main(&text)?;
+        }
         self.write("home/tofu.rc", &settings)
+    }
+
+    /// An earlier provider isn't strict by default, and may lack that attribute.
+    fn write_main(&self, text: &str) -> Result<()> {
+        let comment = format!("#{NOT_STRICT}");
+        let mut text = text.replace(&comment, NOT_STRICT);
+        if self.has_earlier_provider.load(Ordering::Relaxed) {
+            text = text.replace(NOT_STRICT, &comment);
+        }
+        self.write("main.tf", &text)
     }
 
     pub fn with_toy(programs: &Programs, name: &str) -> Result<Workspace> {
@@ -154,7 +173,7 @@ impl Workspace {
             "terraform {{\n  required_providers {{\n    {name} = {{ source = \"{source}\" }}\n  }}\n}}\n"
         );
         let block = &self.provider_block;
-        self.write("main.tf", &format!("{requirement}\n{block}{text}"))
+        self.write_main(&format!("{requirement}\n{block}{text}"))
     }
 
     pub fn write(&self, name: &str, text: &str) -> Result<()> {

@@ -10,7 +10,7 @@ pub(crate) mod settings;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use domain_workloads::preflight::image_volumes::NEEDS_PERSON;
+use domain_automation::sync::review::{WAITS, needs_person};
 use tfplugin::{Applied, Attribute, Diagnostic, Diagnostics, Severity, Value};
 
 use crate::spelling::Spelling;
@@ -94,9 +94,8 @@ pub(crate) fn announce(found: Diagnostics, refusals: Diagnostics) -> Diagnostics
     };
     let mut all: Diagnostics = found.into_iter().filter(stays).collect();
     all.extend(refusals.into_iter().map(|mut refusal| {
-        // `homelabctl sync` looks for this sentence.
-        if !refusal.detail.contains(NEEDS_PERSON) {
-            refusal.detail = format!("{}\n\n{NEEDS_PERSON}", refusal.detail);
+        if !needs_person(&refusal.detail) {
+            refusal.detail = format!("{}\n\n{WAITS}", refusal.detail);
         }
         refusal.severity = Severity::Warning;
         refusal

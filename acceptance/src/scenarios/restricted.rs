@@ -64,7 +64,7 @@ fn run(context: &Context, incus: Incus) -> Result<()> {
             ..App::new("db", 1, image)
         };
         let block = format!(
-            "provider \"homelab\" {{\nendpoints = [{:?}]\nproject = \"apps\"\n{CLIENT}}}\n",
+            "provider \"homelab\" {{\n  strict = false\nendpoints = [{:?}]\nproject = \"apps\"\n{CLIENT}}}\n",
             lab.first().https()
         );
         workspace.main(&(block + &App::new("web", 2, image).hcl() + &db.exclusive_hcl()))

@@ -57,6 +57,7 @@ pub fn programs(commit: &str, today: &Programs) -> Result<Programs> {
     .current_dir(folder.path()))
     .context("packing the agent")?;
     Ok(Programs {
+        is_earlier: true,
         tofu: today.tofu.clone(),
         tofu_description: today.tofu_description.clone(),
         folder,

@@ -38,8 +38,7 @@ fn spelling(attributes: &[Attribute]) -> String {
     };
     format!(
         "**Mind the spelling** inside of {names}: OpenTofu ignores unknown names there{example}. The provider reports those \
-         that it finds in your `.tf` files and local modules: as errors in `files`, `mounts`, `workload.tmpfs`, stacks, jobs and \
-         the resources of devices, and elsewhere as warnings.\n\n"
+         that it finds in your `.tf` files and local modules, and the apply refuses them.\n\n"
     )
 }
 

@@ -33,7 +33,7 @@ fn a_plan_announces_a_refusal_once_and_keeps_its_own_errors() {
         [
             found[1].clone(),
             found[2].clone(),
-            Diagnostic::warning("a").detail(format!("cure\n\n{NEEDS_PERSON}"))
+            Diagnostic::warning("a").detail(format!("cure\n\n{WAITS}"))
         ]
     );
 }

@@ -61,7 +61,7 @@ fn join_and_remove(site: &Site) -> Result<()> {
     site.workspace.write("client.crt", &operator.certificate)?;
     site.workspace.write("client.key", &operator.key)?;
     let without = format!(
-        "provider \"homelab\" {{\n  endpoints = [{:?}]\n{CLIENT}}}\n{}",
+        "provider \"homelab\" {{\n  strict = false\n  endpoints = [{:?}]\n{CLIENT}}}\n{}",
         site.lab.first().https(),
         hcl(UPGRADED, "")
     );

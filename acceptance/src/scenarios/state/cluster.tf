@@ -2,6 +2,9 @@ provider "homelab" {
   endpoints          = module.fleet.endpoints
   client_certificate = file("keys/break-glass.crt")
   client_key         = file("keys/break-glass.key")
+
+  # One scenario has lost the password of an app.
+  strict = false
 }
 
 module "cluster" {

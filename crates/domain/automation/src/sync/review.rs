@@ -20,6 +20,16 @@ const ROUTINE_ATTRIBUTES: [&str; 3] = ["files", "replicas", "workload.environmen
 /// The attributes that select an image on its server.
 const IMAGE_NAMES: [&str; 3] = ["image.alias", "image.fingerprint", "image.reference"];
 
+/// Ends the warning of a plan whose apply will be refused.
+pub const WAITS: &str = "A routine sync waits until you correct this.";
+
+/// Whether a routine sync waits because of a warning with this detail.
+pub fn needs_person(detail: &str) -> bool {
+    [WAITS, NEEDS_PERSON]
+        .iter()
+        .any(|mark| detail.contains(mark))
+}
+
 /// The plans that a sync applies without a person.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Approval {
@@ -67,7 +77,7 @@ impl Plan {
     /// Adds a diagnostic of `tofu plan -json`. The saved plan has none.
     pub fn add_diagnostic(&mut self, diagnostic: &Value) {
         let text = |key: &str| diagnostic[key].as_str().unwrap_or_default();
-        if text("detail").contains(NEEDS_PERSON) {
+        if needs_person(text("detail")) {
             self.losses.push(text("summary").to_owned());
         }
     }

@@ -56,7 +56,7 @@ pub(super) fn secrets() -> [Attribute; 4] {
         ),
         Attribute::number("secrets_wo_version").optional_computed().validate(validate_whole).describe(
             "Change this number whenever you change `secrets_wo`. That starts a rollout. Until then the workloads keep the \
-             old secrets, and the plan names those that differ. If unset, it keeps its value, which begins at 0.",
+             old secrets, and the apply refuses those that differ. If unset, it keeps its value, which begins at 0.",
         ),
         Attribute::map("node_secrets_wo", Type::map(Type::String)).optional().write_only().validate(validate_no_nulls).describe(
             "Per-machine secrets, keyed by machine and then by name. Only for `per-node` apps. They override \

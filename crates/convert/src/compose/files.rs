@@ -61,8 +61,10 @@ pub(super) fn from_path(
     let text = str::from_utf8(&bytes).ok();
     network::warn_of_docker_dns(text.unwrap_or_default(), location, context);
     let private = private_access(&path);
+    // With a strict umask, others can't read the Compose file either.
+    let is_kept_private = private.is_some() && private_access(&context.options.file).is_none();
     let has_secret =
-        private.is_some() || has_secret_name(name) || has_secret(text.unwrap_or_default());
+        is_kept_private || has_secret_name(name) || has_secret(text.unwrap_or_default());
     let mut file = match (has_secret, text.is_some()) {
         (true, true) => {
             let content = secret_content(&path, text.unwrap_or_default(), location, context);
@@ -84,7 +86,7 @@ pub(super) fn from_path(
             Expr::Call("filebase64", vec![copy(&path, bytes, context)]),
         ),
     };
-    if let Some((mode, owner)) = private {
+    if let Some((mode, owner)) = private.filter(|_| has_secret) {
         file.set("mode", mode);
         file.set("owner", owner);
     } else if is_executable(&path) {

@@ -11,6 +11,10 @@ const SETTINGS: [&str; 24] = [
     "SCHEDULE", "SIZE", "THEME", "TIMEZONE", "TITLE", "TZ",
 ];
 
+const DATABASES: [&str; 7] = [
+    "jdbc", "mariadb", "mongodb", "mysql", "postgres", "redis", "sqlite",
+];
+
 const COMMON_WORDS: [&str; 9] = [
     "true",
     "false",
@@ -59,13 +63,15 @@ fn has_only_words(text: &str) -> bool {
     })
 }
 
-/// Whether this is an IP address, a network, a mail address, a host name with a dot, or a URL with a plain path.
+/// Whether this is an IP address, a network, a mail address, a host name with a dot, or a URL without a path, or that of a database.
 /// The login of a URL is concealed later.
 fn is_address(value: &str) -> bool {
-    if let Some((_, rest)) = value.split_once("://") {
+    if let Some((scheme, rest)) = value.split_once("://") {
         let after_login = rest.rsplit('@').next().unwrap_or(rest);
         let path = after_login.split_once('/').map_or("", |(_, path)| path);
-        return has_only_words(&path.replace(['?', '=', '&'], "/"));
+        let is_database = DATABASES.iter().any(|name| scheme.starts_with(name));
+        return path.is_empty()
+            || is_database && has_only_words(&path.replace(['?', '=', '&'], "/"));
     }
     let is_ip = |text: &str| text.parse::<IpAddr>().is_ok();
     let host = value
@@ -74,7 +80,7 @@ fn is_address(value: &str) -> bool {
     let host = host.map_or(value, |(host, _)| host);
     let has_domain = host.rsplit_once('.').is_some_and(|(name, top)| {
         let is_letter = |byte: u8| byte.is_ascii_lowercase();
-        (2..=8).contains(&top.len())
+        ((2..=4).contains(&top.len()) || ["local", "internal"].contains(&top))
             && top.bytes().all(is_letter)
             && name
                 .bytes()
@@ -95,7 +101,7 @@ mod tests {
             ("UPLOADS", "/srv/photos/2026"),
             ("PROXIES", "10.0.0.0/8, fd00::1"),
             ("SMTP", "mail.example.org:587"),
-            ("SITE", "https://photos.example.org/share"),
+            ("SITE", "https://photos.example.org/"),
             ("DB", "postgres://app:pw@db/app?sslmode=disable"),
             ("DB_USERNAME", "immich"),
             ("LIMIT", "512MiB"),
@@ -106,6 +112,8 @@ mod tests {
             ("SHOP_OTPKEY", "sample-two-4711"),
             ("ADMIN_CODE", "swordfish"),
             ("SEED", "correct horse battery staple"),
+            ("SEED", "correct.horse.battery"),
+            ("NOTIFY", "https://ntfy.sh/my-topic"),
             ("ACCOUNT", "4711081547110815"),
             ("PEER", "/k9Xq2LmT0vB7nRz4YwE1sHd8cJp5uGa3fKo6iNx+Qs="),
             ("PING_URL", "https://hc.example.org/5f0c2a9e7b3d4c118a6e"),

@@ -10,7 +10,7 @@ pub(crate) mod settings;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use domain_automation::sync::review::{WAITS, needs_person};
+use domain_automation::sync::{WAITS, needs_person};
 use tfplugin::{Applied, Attribute, Diagnostic, Diagnostics, Severity, Value};
 
 use crate::spelling::Spelling;

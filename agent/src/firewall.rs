@@ -203,7 +203,7 @@ impl Watcher {
     /// Reads the subnets. Sets the hook before any flush, so that one restart loads all tables.
     async fn prepare(&mut self, observed: &Observed) -> Result<(), Error> {
         self.has_hook = false;
-        self.subnets = firewall::subnets(&observed.cluster).await?;
+        self.subnets = firewall::subnets(&observed.cluster, &observed.own_bridge).await?;
         if !observed.isolated.is_empty() {
             if reload::set_hook(&observed.cluster, &observed.own, &observed.isolated).await? {
                 self.repairs.record_new_hook();

@@ -3,7 +3,7 @@
 pub mod reload;
 
 use domain_automation::agent::firewall::probe::{Interface, Subnets};
-use incus::network::Network;
+use incus::network::{self, Network};
 
 use crate::cluster::Cluster;
 use crate::error::Error;
@@ -13,9 +13,16 @@ use crate::service::{bridge, host};
 /// Only this project can have bridges.
 const PROJECT: &str = "default";
 
-/// Returns the subnets of the member to which the client is connected.
-pub async fn subnets(cluster: &Cluster) -> Result<Subnets, Error> {
-    let networks = networks::of_project(cluster, PROJECT).await?;
+/// Returns the subnets of the member to which the client is connected. `own_bridge` is that of the agents.
+pub async fn subnets(cluster: &Cluster, own_bridge: &str) -> Result<Subnets, Error> {
+    let mut networks = networks::of_project(cluster, PROJECT).await?;
+    // The list has only its addresses, and the probe of the NAT needs `ipv4.nat`.
+    if let Some(own) = networks.iter_mut().find(|one| one.name == own_bridge) {
+        *own = cluster
+            .client
+            .send(network::get(PROJECT, own_bridge))
+            .await?;
+    }
     let mut lan = None;
     if let Some(address) = host::address(cluster, &networks, &None).await?
         && let Some(interface) = host::lan_interface(cluster, address).await?

@@ -41,7 +41,8 @@ run "with_an_overlay" {
         laptop = { public_key = "eHl6eHl6eHl6eHl6eHl6eHl6eHl6eHl6eHl6eHl6eHk=" }
       }
     }
-    output = { folder = "./tests/seeds" }
+    output     = { folder = "./tests/seeds" }
+    encrypt_to = []
   }
 
   assert {

@@ -134,7 +134,6 @@ impl Seed {
         // Validate again before writing, because some values were unknown during the plan.
         let mut refused = diagnose::issues(&seed.check());
         refused.extend(output::check(config));
-        refused.extend(plan::plain_secrets(config));
         if refused.has_errors() {
             return Applied {
                 diagnostics: refused,
@@ -157,7 +156,10 @@ impl Seed {
         for (attribute, value) in schema::KEY_ATTRIBUTES.into_iter().zip(of_keys) {
             state.set_attr(attribute, value);
         }
-        let written = self.outputs.write(config, name, &known_files(rendered));
+        let written = match plan::plain_secrets(config) {
+            Some(refusal) => Err(refusal),
+            None => self.outputs.write(config, name, &known_files(rendered)),
+        };
         state.set_attr("written", output::path(config).map(|_| written.is_ok()));
         match written {
             Ok(digest) => Applied::new(state).private(digest.unwrap_or_default().into_bytes()),

@@ -83,10 +83,7 @@ fn seed(run: Conformance, folder: &tempfile::TempDir) -> Conformance {
     let recipient = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
     let hub_key = "pRZ2cZ2LkG8cT8b7S9P7m0Z1mN4Q1o3y0l0r1s2t3U4=";
     let run = run
-        .always(
-            name,
-            ["machine.network", "machine.address", "output", "encrypt_to"],
-        )
+        .always(name, ["machine.network", "machine.address", "output"])
         .always(name, ["machine.network.dns", "machine.network.gateway"])
         .hint(name, "machine.name", ["a"])
         .hint(
@@ -137,7 +134,7 @@ fn seed(run: Conformance, folder: &tempfile::TempDir) -> Conformance {
         .hint(
             name,
             "encrypt_to",
-            [Value::List(Vec::new()), Value::List(vec![recipient.into()])],
+            [Value::Null, Value::List(vec![recipient.into()])],
         )
         .hint(name, "machine.dhcp", [Value::Null, true.into()])
 }

@@ -9,6 +9,7 @@ use domain_automation::agent::{Pass, report};
 use domain_automation::doctor::Certificate;
 use domain_automation::usage::forecast;
 use domain_fleet::health::HealthReport;
+use domain_fleet::observation::Observation;
 use domain_fleet::view::FleetView;
 use domain_protection::volume_findings::VolumeFindings;
 use domain_spec::app::agent::VERSION;
@@ -139,9 +140,11 @@ impl Reporter {
             (pass.own.member.clone(), is_acting, status.passes + 1);
         let declared = settings.and_then(|one| one.status_hosts.clone());
         status.hosts = declared.or_else(|| {
-            let members = view.members.iter().map(|one| one.name.clone());
-            let own = status.member.clone().into_iter();
-            Some(members.chain(own).chain(["localhost".to_owned()]).collect())
+            let machines = view.apps.get(pass.app.as_str()).into_iter();
+            let names = machines
+                .flat_map(Observation::machines)
+                .chain(["localhost"]);
+            Some(names.map(str::to_owned).collect())
         });
         (status.read_error, status.fleet) = (None, fleet);
         self.page.configure(cluster, view, pass, port);

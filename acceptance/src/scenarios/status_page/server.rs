@@ -69,7 +69,8 @@ pub(super) fn run(context: &Context) -> Result<()> {
             && metrics.contains("homelab_app_healthy_replicas{app=\"web\"} 1\n"))
     };
     site.until("the page shows the app", shows_web)?;
-    for (host, expected) in [(member.name(), 200), ("rebound.example.org", 421)] {
+    let own = site.observer.server_info("server_name")?;
+    for (host, expected) in [(own.as_str(), 200), ("rebound.example.org", 421)] {
         let (head, _) = in_network(&member.network(), || {
             let connection = std::net::TcpStream::connect(address(member))?;
             Ok(crate::http::ask(

@@ -100,10 +100,7 @@ fn offline(workspace: &Workspace) -> Result<()> {
     let run = workspace
         .expect_changes()?
         .says("Did you mean `delete_volumes`?")?;
-    for warning in [
-        "could not check new apps",
-        "Unknown setting `delete_volume` in main.tf line",
-    ] {
+    for warning in ["could not check new apps", "stops the apply"] {
         ensure!(run.output.matches(warning).count() == 1, "{}", run.output);
     }
     let run = workspace.run(&["plan", "-json"])?.succeeded()?;

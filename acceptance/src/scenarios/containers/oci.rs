@@ -55,6 +55,7 @@ resource "homelab_app" "tool" {{
   }}
   secrets_wo         = {{ KEY = {SECRET:?} }}
   secrets_wo_version = 1
+  start_without      = ["/prometheus"]
 }}
 "#
     )

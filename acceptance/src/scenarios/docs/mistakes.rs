@@ -96,7 +96,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     for [kind, attributes, severity, part] in CASES {
         let replicas = if *kind == "app" { "replicas = 1" } else { "" };
         workspace.main(&format!(
-            "provider \"homelab\" {{}}\n\
+            "provider \"homelab\" {{ strict = true }}\n\
              resource \"homelab_{kind}\" \"a\" {{\nname = \"a\"\nimage = {{ reference = \"nginx:1\" }}\n{replicas}\n{attributes}\n}}\n"
         ))?;
         let run = workspace.run(&["validate", "-json"])?;

@@ -84,6 +84,12 @@ pub(super) fn run(context: &Context) -> Result<()> {
     exec("sorter", &format!("rm {CONFIG}"))?;
     site.edit("second", "third")?;
     site.edit("\"media/old films\"", "\"inbox\"")?;
+    site.workspace.apply_fails_with("stack.media.data")?;
+    let player = "\"homelab_app\" \"player\" {";
+    site.edit(
+        player,
+        &format!("{player}\nstart_without = [\"stack.media.data\"]"),
+    )?;
     site.workspace
         .apply()?
         .succeeded()?

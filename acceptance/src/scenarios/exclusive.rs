@@ -119,7 +119,12 @@ pub(super) fn write_marker(observer: &Observer, workload: &str, what: &str) -> R
 
 fn volumes(observer: &Observer, app: &str) -> Result<Vec<Value>> {
     let path = format!("/1.0/storage-pools/{POOL}/volumes/custom?recursion=1");
-    let of_app = |volume: &Value| volume["config"]["user.homelab-ops.app"] == app;
+    let of_app = |volume: &Value| {
+        let is_snapshot = volume["name"]
+            .as_str()
+            .is_some_and(|name| name.contains('/'));
+        !is_snapshot && volume["config"]["user.homelab-ops.app"] == app
+    };
     let all = observer.list(&path)?;
     Ok(all.into_iter().filter(of_app).collect())
 }

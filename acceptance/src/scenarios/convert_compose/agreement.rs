@@ -27,14 +27,14 @@ services:
       <<: *environment
       TEXT: '$${var.x} %{ if true } $$$${a} "q" \n é $$${PORT}'
       DEFAULTS: ${EMPTY:-a}|${EMPTY-b}|${UNSET:-${PORT}}|${PORT:+c}|${UNSET:+d}|$PORT
-      INHERITED:
+      INHERITED_TITLE:
       DATABASE_URL: postgres://app:${DB_PASSWORD}@db/app
       LOSER: environment
   db:
     image: postgres
     entrypoint: [docker-entrypoint.sh]
     command: [postgres, -c, "max_connections=5"]
-    environment: [POSTGRES_PASSWORD=$DB_PASSWORD, REPLACED=main, REMOVED=main, "QUOTED=${QUOTED}", "LITERAL=${LITERAL}"]
+    environment: [POSTGRES_PASSWORD=$DB_PASSWORD, REPLACED=main, REMOVED=main, "QUOTED_TITLE=${QUOTED_TITLE}", "LITERAL_TITLE=${LITERAL_TITLE}"]
   debug:
     <<: *common
     profiles: [debug]
@@ -51,8 +51,8 @@ const OVERRIDE: &str = r#"services:
 
 const SECRET: &str = "correct-horse";
 
-const DOTENV: &str = "\u{feff}# A comment\r\nexport PORT=8080 # a port\r\nEMPTY=\r\nWORDS=x y\r\nINHERITED = here\r\n\
-    QUOTED=\"a \\\"b\\\" # c \\$PORT ${PORT}\"\r\nLITERAL='${PORT} \\n'\r\nDB_PASSWORD='correct-horse'\r\n";
+const DOTENV: &str = "\u{feff}# A comment\r\nexport PORT=8080 # a port\r\nEMPTY=\r\nWORDS=x y\r\nINHERITED_TITLE = here\r\n\
+    QUOTED_TITLE=\"a \\\"b\\\" # c \\$PORT ${PORT}\"\r\nLITERAL_TITLE='${PORT} \\n'\r\nDB_PASSWORD='correct-horse'\r\n";
 
 pub(super) fn run(context: &Context) -> Result<()> {
     let mut workspace = context.workspace("compose-agreement")?;
@@ -60,7 +60,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
         ("compose.yaml", COMPOSE),
         ("compose.override.yaml", OVERRIDE),
         (".env", DOTENV),
-        ("web.env", "LOSER=file\nFROM_FILE=a#b ${PORT}\n"),
+        ("web.env", "LOSER=file\nFILE_TITLE=a#b ${PORT}\n"),
     ];
     convert(context, &workspace, &files, "--profile debug")?.says_not(SECRET)?;
     let read = |name: &str| fs::read_to_string(workspace.folder().join(name));

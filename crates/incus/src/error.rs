@@ -107,6 +107,11 @@ impl Error {
             if message.contains(r#"busy running a "migrate" operation"#) || message.contains("already being migrated"))
     }
 
+    /// Whether Incus has refused to delete an instance because it runs.
+    pub fn is_instance_running(&self) -> bool {
+        matches!(self, Self::Refused { message, .. } if message.contains("Instance is running"))
+    }
+
     /// Whether Incus has refused a command because the instance is frozen.
     pub fn is_instance_frozen(&self) -> bool {
         matches!(self, Self::Refused { message, .. } if message.contains("Instance is frozen"))

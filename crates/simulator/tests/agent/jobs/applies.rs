@@ -286,3 +286,21 @@ fn a_run_during_a_shutdown_is_refused_with_the_remedy() {
         );
     });
 }
+
+#[test]
+fn a_run_succeeds_although_incus_is_still_cleaning_up_after_its_exit() {
+    play(async {
+        let site = Site::bare(3).await;
+        let mut refusals = 0;
+        site.disturb(move |_, line| {
+            if line.starts_with("DELETE /1.0/instances/report-") && refusals < 3 {
+                refusals += 1;
+                Fate::Refused("Instance is running")
+            } else {
+                Fate::Answered
+            }
+        });
+        site.apply_job(&job("report", 1, 0)).await.expect("a run");
+        assert!(site.instances_of("report").is_empty());
+    });
+}

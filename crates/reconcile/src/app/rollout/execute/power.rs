@@ -78,8 +78,9 @@ pub(crate) async fn delete_and_verify(fence: &Fence<'_>, name: &str) -> Result<(
     let mut retries = RetryBudget::default();
     loop {
         match delete(fence, name, Duration::ZERO).await {
-            // Another process may be deleting it.
-            Err(Error::Incus(error)) if error.is_instance_busy() => {}
+            // Another process may be deleting it, or Incus may still be cleaning up after its exit.
+            Err(Error::Incus(error)) if error.is_instance_busy() || error.is_instance_running() => {
+            }
             result => drop(result?),
         }
         if !observe::has_any(fence.cluster(), &[name.to_owned()]).await? {

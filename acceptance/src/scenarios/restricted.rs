@@ -78,6 +78,10 @@ fn run(context: &Context, incus: Incus) -> Result<()> {
     restrict("allow")?;
     workspace.apply_to_empty_plan()?;
     declare(VERSION_2)?;
+    workspace.apply_fails_with("incus project set apps restricted.snapshots=allow")?;
+    let mut project = observer.get("/1.0/projects/apps")?;
+    project["config"]["restricted.snapshots"] = json!("allow");
+    observer.request("PUT", "/1.0/projects/apps", Some(&project))?;
     workspace.apply_to_empty_plan()?;
     let instances = observer.instances("apps")?;
     let is_new = |one: &serde_json::Value| {

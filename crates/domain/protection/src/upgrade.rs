@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use domain_fleet::data::point::PointKind;
 use domain_fleet::data::upgrade::KEPT_UPGRADES;
+use domain_fleet::facts::Facts;
 use domain_fleet::store::{AppRecord, Fleet};
 use domain_fleet::unit::Unit;
 use domain_spec::app::{AppSpec, Replicas};
@@ -79,6 +80,26 @@ pub fn too_large(unit: &Unit) -> String {
          copy of that data. To take the snapshot, set `snapshot_before_upgrade = true` on {unit}. To go on without a way \
          back, set `snapshot_before_upgrade = false`"
     )
+}
+
+/// Returns the error of an apply whose snapshot has failed for this `cause`.
+pub fn failure(unit: &Unit, reason: Reason, cause: &str, facts: &Facts) -> String {
+    let mut text = format!(
+        "the snapshot of {unit} before the upgrade has failed, so nothing was changed: {cause}"
+    );
+    let setting = |key: &str| Some(facts.project_config.as_ref()?.get(key)?.as_str());
+    if setting("restricted") == Some("true") && setting("restricted.snapshots") != Some("allow") {
+        let project = &facts.project;
+        text += &format!(
+            ". Ask an administrator to run `incus project set {project} restricted.snapshots=allow`"
+        );
+    }
+    if reason == Reason::Default {
+        text += &format!(
+            ". To go on without a way back, set `snapshot_before_upgrade = false` on {unit}"
+        );
+    }
+    text
 }
 
 /// Refuses the image that a restore has left.

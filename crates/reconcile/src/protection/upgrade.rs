@@ -179,9 +179,11 @@ async fn take_snapshot(
     .await?;
     log_leftover(unit, snapshot::prune(context, unit, &subject.volumes).await);
     taken.map_err(|error| {
-        Error::refused(format!(
-            "the snapshot of {unit} before the upgrade has failed, so nothing was changed: {}",
-            error.describe()
+        Error::refused(upgrade::failure(
+            unit,
+            reason,
+            &error.describe(),
+            &subject.site.facts,
         ))
     })
 }

@@ -87,9 +87,11 @@ pub(super) fn settings(context: &Context) -> Result<()> {
     let mut workspace = context.workspace("container")?;
     workspace.enter(&lab);
     let reference = r#"reference = "prom/prometheus:v2.53.3""#;
-    workspace.main(&app(&media, reference, "", ("SIGUSR1", "1m")))?;
-    let applied = workspace.apply()?.succeeded()?;
-    applied.says(r#"loses the data in "/prometheus""#)?;
+    let consent = "start_without      = [\"/prometheus\"]";
+    let hcl = app(&media, reference, "", ("SIGUSR1", "1m"));
+    workspace.main(&hcl.replace(consent, ""))?;
+    workspace.apply_fails_with(r#"loses the data in "/prometheus""#)?;
+    workspace.deploy(&hcl)?;
 
     let first = only_workload(&observer, "tool")?;
     let process = "/proc/$(pidof run)";

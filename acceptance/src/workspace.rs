@@ -2,13 +2,14 @@
 //! configuration and state.
 
 mod mirror;
+mod provider;
 mod run;
 
 use std::fs::{self, File};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
@@ -17,7 +18,6 @@ use serde_json::Value;
 
 use crate::interrupt::Running;
 use crate::process::{self, wait_until};
-use crate::scenarios::NOT_STRICT;
 use crate::tofu::{Build, Programs};
 
 pub use run::Run;
@@ -96,31 +96,6 @@ impl Workspace {
             workspace.set("TF_LOG_PATH", &log.display().to_string());
         }
         Ok(workspace)
-    }
-
-    /// Uses the provider of `programs` in all further commands.
-    pub fn use_provider_of(&self, programs: &Programs) -> Result<()> {
-        let provider = programs.folder.path().display();
-        let settings = format!(
-            "provider_installation {{\n  dev_overrides {{\n    \"{HOMELAB}\" = \"{provider}\"\n    \"{TOY}\" = \"{provider}\"\n  }}\n  \
-             direct {{}}\n}}\n"
-        );
-        self.has_earlier_provider
-            .store(programs.is_earlier, Ordering::Relaxed);
-        if let Ok(text) = fs::read_to_string(self.folder.join("main.tf")) {
-            self.write_main(&text)?;
-        }
-        self.write("home/tofu.rc", &settings)
-    }
-
-    /// An earlier provider isn't strict by default, and may lack that attribute.
-    fn write_main(&self, text: &str) -> Result<()> {
-        let comment = format!("#{NOT_STRICT}");
-        let mut text = text.replace(&comment, NOT_STRICT);
-        if self.has_earlier_provider.load(Ordering::Relaxed) {
-            text = text.replace(NOT_STRICT, &comment);
-        }
-        self.write("main.tf", &text)
     }
 
     pub fn with_toy(programs: &Programs, name: &str) -> Result<Workspace> {

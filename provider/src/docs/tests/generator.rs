@@ -37,7 +37,7 @@ resource "homelab_thing" "a" {{}}
 
 ## Schema
 
-**Mind the spelling** inside of `outer`: OpenTofu ignores unknown names there. The provider reports those that it finds in your `.tf` files and local modules: as errors in `files`, `mounts`, `workload.tmpfs`, stacks, jobs and the resources of devices, and elsewhere as warnings.
+**Mind the spelling** inside of `outer`: OpenTofu ignores unknown names there. The provider reports those that it finds in your `.tf` files and local modules, and the apply refuses them.
 
 ### Required
 

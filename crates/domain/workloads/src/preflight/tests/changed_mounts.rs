@@ -56,7 +56,7 @@ fn a_volume_with_another_path_gets_a_warning() {
 fn a_shared_volume_with_another_path_is_left_behind_too() {
     let mounted = |path: &str| {
         let mut spec = app("/a", &[]);
-        let mount = serde_json::json!({ "volume": "files", "path": path });
+        let mount = serde_json::json!({ "volume": "files", "path": path, "read_only": false });
         let mount = serde_json::from_value(mount).expect("a mount");
         spec.stack = Some("media".to_owned());
         spec.stack_volumes.insert("data".to_owned(), mount);

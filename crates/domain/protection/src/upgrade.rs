@@ -31,7 +31,7 @@ pub fn is_inherited(fleet: &Fleet, unit: &Unit, snapshot: &str) -> bool {
         })
 }
 
-/// The most data that an apply copies for a snapshot that nobody has asked for. The apps are frozen meanwhile.
+/// An apply copies at most this many bytes for a default snapshot. The apps are frozen during the copy.
 pub const MAX_DEFAULT_COPY: u64 = 1 << 30;
 
 /// Why an apply takes a snapshot.
@@ -73,7 +73,7 @@ pub fn before_job(unit: &Unit, fleet: &Fleet) -> Option<Reason> {
     }
 }
 
-/// Returns the refusal of a snapshot that nobody has asked for, and that would copy more than [`MAX_DEFAULT_COPY`].
+/// Returns the refusal of a default snapshot that would copy more than [`MAX_DEFAULT_COPY`].
 pub fn too_large(unit: &Unit) -> String {
     format!(
         "{unit} has over 1 GiB in a pool with the driver dir, so nothing was changed. A snapshot would pause it for a full \

@@ -32,7 +32,7 @@ pub(crate) async fn prepare(
     keep_failed(&context.cluster, &spec.name, fleet).await?;
     let units = upgrade::units(spec, fleet);
     let Some(reason) = upgrade::before_publish(spec, before, fleet) else {
-        // Without an agent, nobody else ends the freeze of an apply that was killed.
+        // A killed apply can leave workloads frozen. Without an agent, this apply must thaw them.
         for unit in units.iter().filter(|_| fleet.agent().is_none()) {
             if fleet.data_of(unit).is_some_and(|one| one.freeze.is_some()) {
                 let thaw = freeze::prevent(context, unit, 2 * FREEZE_TIMEOUT, async {});

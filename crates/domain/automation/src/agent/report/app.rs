@@ -108,7 +108,7 @@ pub(super) fn report(
         );
         report.notes.push(Finding::new(what, help));
     }
-    // An address that nobody answers for is a problem of its own.
+    // For an app with an address, `address` reports this as a problem.
     if let Some(member) = super::address::evacuated_member(view, name)
         && !record.must_stay_off()
         && spec.address().is_none()

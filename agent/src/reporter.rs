@@ -10,6 +10,7 @@ use domain_automation::doctor::Certificate;
 use domain_automation::usage::forecast;
 use domain_fleet::health::HealthReport;
 use domain_fleet::observation::Observation;
+use domain_fleet::store::Fleet;
 use domain_fleet::view::FleetView;
 use domain_protection::volume_findings::VolumeFindings;
 use domain_spec::app::agent::VERSION;
@@ -209,14 +210,18 @@ async fn read_volumes(
 }
 
 async fn volume_findings(cluster: &Cluster) -> Result<VolumeFindings, reconcile::error::Error> {
-    let fleet = store::read_fleet(cluster).await?;
-    let findings = VolumeFindings::of(&fleet, &cluster.project, &stored::recent(cluster).await?);
+    let of = async |fleet: &Fleet| {
+        let volumes = stored::recent(cluster, stored::MAX_AGE).await;
+        volumes.map(|volumes| VolumeFindings::of(fleet, &cluster.project, &volumes))
+    };
+    let findings = of(&*store::read_fleet(cluster).await?).await?;
     if findings.is_complete() {
         return Ok(findings);
     }
-    Ok(VolumeFindings::of(
-        &fleet,
-        &cluster.project,
-        &stored::read(cluster).await?,
-    ))
+    // The first call may have taken minutes. These reads replace what it has kept of the units.
+    let fleet = store::read_fleet(cluster).await?;
+    for unit in findings.units_with_lost_data() {
+        stored::of_unit(cluster, &fleet, unit).await?;
+    }
+    of(&fleet).await
 }

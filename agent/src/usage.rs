@@ -62,15 +62,14 @@ async fn run(
             continue;
         };
         // Incus needs long to show a volume, so a large fleet measures them less often.
-        let has_volumes = sample
-            % volumes
-                .len()
-                .div_ceil(VOLUMES_PER_SAMPLE)
-                .clamp(1, MAX_SAMPLES)
-            == 0;
+        let samples = volumes.len().div_ceil(VOLUMES_PER_SAMPLE);
+        let samples = samples.clamp(1, MAX_SAMPLES);
+        let has_volumes = sample % samples == 0;
         sample = sample.wrapping_add(1);
         if has_volumes {
-            volumes = Box::pin(stored::read(&cluster)).await.unwrap_or(volumes);
+            let max_age = INTERVAL * u32::try_from(samples).unwrap_or(1);
+            let read = stored::recent(&cluster, max_age);
+            volumes = Box::pin(read).await.unwrap_or(volumes);
         }
         let previous = found.borrow().usage.clone();
         let (mut usage, failed_pools) = tokio::join!(

@@ -47,7 +47,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
                 Part::Failover => fail_over(&site)?,
                 Part::Reboot => reboot(&site)?,
             }
-            site.wait_until_armed(&site.lab.observer())?;
+            site.wait_until_armed()?;
         }
         Ok(())
     })?;
@@ -195,7 +195,7 @@ fn fail_over(site: &Site) -> Result<()> {
         .note(&format!("Restoring the power of {}.", fullest.name()));
     let returned_at = now();
     site.lab.restore_power(&[fullest])?;
-    site.wait_until_armed(&observer)?;
+    site.wait_until_armed()?;
     println!(
         "return         all units are armed after {:.0?} (aim: 180s); {} writes are missed",
         now() - returned_at,

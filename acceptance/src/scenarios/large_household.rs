@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 
-use super::agent::site::quick_agent;
+use super::status_page::server::agent_with_page;
 use crate::scenario::{Context, Need, Scenario, Tier};
 use site::Site;
 
@@ -34,7 +34,7 @@ const TIMEOUT: Duration = Duration::from_secs(600);
 
 fn boots(context: &Context) -> Result<()> {
     let site = Site::up(context, "household-boot", fleet::units(SIZES, 1), TIMEOUT)?;
-    site.run(&quick_agent(), || {
+    site.run(&agent_with_page(""), || {
         let observer = site.lab.observer();
         let before = site.members(&observer)?;
         site.boot()?;

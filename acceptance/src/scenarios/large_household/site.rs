@@ -18,8 +18,8 @@ use crate::process::{in_network, read_number};
 use crate::scenario::Context;
 use crate::scenarios::auto_failover::journal::{Journal, Offsets};
 use crate::scenarios::auto_failover::site::{OFFLINE_THRESHOLD, SetOnDrop, lock};
-use crate::scenarios::endpoint;
 use crate::scenarios::moves::database::now;
+use crate::scenarios::{endpoint, status_page};
 use crate::workspace::{Run, Workspace};
 
 /// The time between two writes to a unit.
@@ -79,8 +79,8 @@ impl Site {
         })
     }
 
-    /// Applies the units beside the HCL of the `agent`. Plays `story` when each unit answers and is armed, while the
-    /// clients write. An error has the end of the journal.
+    /// Applies the units beside the HCL of an `agent` with a status page. Plays `story` when each unit answers and is
+    /// armed, while the clients write. An error has the end of the journal.
     pub(crate) fn run<T>(&self, agent: &str, story: impl FnOnce() -> Result<T>) -> Result<T> {
         let lan = PathBuf::from("/run/netns").join(self.lab.operator()?);
         let result = thread::scope(|scope| {
@@ -94,7 +94,7 @@ impl Site {
                 scope.spawn(|| in_network(&lan, || self.keep_writing(unit)));
             }
             self.wait_for_answers(&Vec::from_iter(&self.units), now())?;
-            self.wait_until_armed(&self.lab.observer())?;
+            self.wait_until_armed()?;
             story()
         });
         result.map_err(|error| anyhow!("{}\n{error:#}", self.journal.tail()))
@@ -192,20 +192,12 @@ impl Site {
         })
     }
 
-    /// Waits until `status` says that all members are online, and that each unit would fail over.
-    pub(crate) fn wait_until_armed(&self, observer: &Observer) -> Result<()> {
-        let mut pause = Duration::ZERO;
+    /// Waits until the status page says that all members are online, and that each unit would fail over.
+    /// `homelabctl status` would list all volumes, and so take Incus away from the copies.
+    pub(crate) fn wait_until_armed(&self) -> Result<()> {
         self.eventually("each unit is armed", POLL, || {
-            // `status` lists all volumes. Without the pause, it would take Incus away from the copies.
-            sleep(pause);
-            let run = self.ctl(observer, "status --json")?;
-            pause = run.took * 2;
-            let printed = run.output;
-            // Warnings may follow the document.
-            let document = serde_json::Deserializer::from_str(&printed)
-                .into_iter()
-                .next();
-            let status: Value = document.and_then(Result::ok).context(printed.clone())?;
+            let page = status_page::server::status(self.lab.first())?;
+            let status = &page["fleet"];
             let list = |name: &str| status[name].as_array().into_iter().flatten();
             let online = list("members").filter(|member| member["state"] == "online");
             ensure!(

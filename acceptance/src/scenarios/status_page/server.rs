@@ -33,7 +33,7 @@ pub(crate) fn get(member: &Member, path: &str) -> Result<String> {
     Ok(body)
 }
 
-pub(super) fn status(member: &Member) -> Result<Value> {
+pub(crate) fn status(member: &Member) -> Result<Value> {
     Ok(serde_json::from_str(&get(member, "/status.json")?)?)
 }
 

@@ -131,6 +131,10 @@ impl VolumeFindings {
         self.lost.contains_key(unit)
     }
 
+    pub fn units_with_lost_data(&self) -> impl Iterator<Item = &Unit> {
+        self.lost.keys()
+    }
+
     pub fn is_complete(&self) -> bool {
         self.lost.is_empty()
     }

@@ -65,7 +65,7 @@ pub fn list_of(project: &str, pool: &str) -> Request<Vec<Volume>> {
 }
 
 /// A custom volume in a list of names.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct VolumeName {
     pub name: String,
     /// Empty in a pool that all members share, and on a standalone server.

@@ -13,7 +13,8 @@ use super::volume_list::{self, Volumes};
 use crate::cluster::Cluster;
 use crate::error::Error;
 
-const MAX_AGE: Duration = Duration::from_secs(600);
+/// How old a volume may be in a report of lost data.
+pub const MAX_AGE: Duration = Duration::from_secs(600);
 
 /// Splits off the volumes that have a namesake with a higher counter in their pool.
 pub(crate) fn split_superseded(all: Volumes) -> (Volumes, Volumes) {
@@ -38,14 +39,14 @@ pub async fn read(cluster: &Cluster) -> Result<Vec<StoredVolume>, Error> {
 }
 
 /// Like [`read`], for reports that are repeated. The names are current, but the config and the users of the volumes may
-/// be [`MAX_AGE`] old. So confirm with [`read`] what looks wrong.
-pub async fn recent(cluster: &Cluster) -> Result<Vec<StoredVolume>, Error> {
-    let (volumes, _) = split_superseded(volume_list::recent(cluster, MAX_AGE).await?);
+/// be `max_age` old. So confirm with [`of_unit`] what looks wrong.
+pub async fn recent(cluster: &Cluster, max_age: Duration) -> Result<Vec<StoredVolume>, Error> {
+    let (volumes, _) = split_superseded(volume_list::recent(cluster, max_age).await?);
     Ok(of_project(&cluster.project, &volumes))
 }
 
 /// Reads the live volumes of a unit, and their copies.
-pub(crate) async fn of_unit(
+pub async fn of_unit(
     cluster: &Cluster,
     fleet: &Fleet,
     unit: &Unit,

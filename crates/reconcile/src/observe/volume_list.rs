@@ -1,7 +1,11 @@
 //! Reads custom volumes: all of them in one list, or those of one unit by their names.
+//!
+//! To show the users of one volume, Incus loads all instances and all profiles. So the time for the list grows with the
+//! square of the fleet.
 
-use core::time::Duration;
-use std::collections::{BTreeMap, BTreeSet};
+mod cache;
+
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use domain_fleet::observation::MemberStatus;
@@ -18,6 +22,8 @@ use crate::cluster::single_flight::SingleFlight;
 use crate::error::Error;
 use crate::volume_copy::on;
 use crate::{root_disk, store};
+use cache::VolumeCache;
+pub(crate) use cache::recent;
 
 /// So many volumes are always read one by one.
 const FEW: usize = 8;
@@ -32,6 +38,7 @@ pub(crate) struct Shared {
     names: SingleFlight<Names>,
     root_disks: SingleFlight<Volumes>,
     outages: Mutex<BTreeMap<String, Outage>>,
+    cache: VolumeCache,
 }
 
 /// The outage of one member.
@@ -48,37 +55,20 @@ struct Names {
     machines: Listing,
 }
 
+impl Names {
+    /// Whether Incus can answer a request for this volume. It passes that for a shared volume to the member that uses it.
+    fn can_get(&self, volume: &VolumeName) -> bool {
+        self.machines.members.iter().all(|one| {
+            one.status == MemberStatus::Online
+                || !volume.member.is_empty() && one.name != volume.member
+        })
+    }
+}
+
 /// Lists all custom volumes and kept root disks of the project. Incus needs long for that.
 pub(crate) async fn all(cluster: &Cluster) -> Result<Volumes, Error> {
     let (custom, disks) = tokio::try_join!(list(cluster), root_disks(cluster))?;
     Ok(custom.iter().cloned().chain(disks).collect())
-}
-
-/// Like [`all`], but takes the last list if that is younger than `max_age`, and no volume has come or gone since.
-pub(crate) async fn recent(cluster: &Cluster, max_age: Duration) -> Result<Volumes, Error> {
-    if let Some(last) = cluster.reads.volumes.list.last_within(max_age).await {
-        let names = names(cluster).await?;
-        let listed = last.iter().filter(|(_, one)| !one.name.contains('/'));
-        let listed = listed.map(|(pool, one)| {
-            (
-                pool,
-                &one.name,
-                root_disk::member_of(&one.location).unwrap_or_default(),
-            )
-        });
-        let named = names
-            .volumes
-            .iter()
-            .map(|(pool, one)| (pool, &one.name, one.member.as_str()));
-        if BTreeSet::from_iter(listed) == BTreeSet::from_iter(named) {
-            return Ok(last
-                .iter()
-                .cloned()
-                .chain(root_disks(cluster).await?)
-                .collect());
-        }
-    }
-    all(cluster).await
 }
 
 /// Reads the custom volumes and kept root disks in `scope`.
@@ -104,44 +94,42 @@ async fn by_name(
     names: &Names,
     scope: &VolumeScope,
 ) -> Result<Option<Volumes>, Error> {
-    let members = &names.machines.members;
     let wanted = names.volumes.iter();
     let wanted = Vec::from_iter(wanted.filter(|(_, one)| scope.contains(&one.name)));
     // A volume costs Incus about half as much in the list.
     if wanted.len() > FEW.max(names.volumes.len() / 2) {
         return Ok(None);
     }
-    // Incus passes the request for a shared volume to the member that uses it.
-    let answers = |volume: &VolumeName| {
-        let mut asked = members.iter();
-        asked.all(|one| {
-            one.status == MemberStatus::Online
-                || !volume.member.is_empty() && one.name != volume.member
-        })
-    };
     let mut silent = BTreeMap::new();
-    for (_, VolumeName { member, .. }) in wanted.iter().filter(|(_, one)| !answers(one)) {
+    for (_, VolumeName { member, .. }) in wanted.iter().filter(|(_, one)| !names.can_get(one)) {
         let Some(volumes) = at_rest(cluster, &names.machines, member).await? else {
             return Ok(None);
         };
         silent.insert(member, volumes);
     }
     let silent = &silent;
-    let get = |(pool, VolumeName { name, member }): &(String, VolumeName)| {
-        let (pool, name, member) = (pool.clone(), name.clone(), member.clone());
+    let read = |(pool, name): &(String, VolumeName)| {
+        let (pool, name) = (pool.clone(), name.clone());
         async move {
-            if let Some(volumes) = silent.get(&member) {
+            if let Some(volumes) = silent.get(&name.member) {
                 let mut volumes = volumes.iter();
                 return volumes
-                    .find(|one| one.0 == pool && one.1.name == name)
+                    .find(|one| one.0 == pool && one.1.name == name.name)
                     .cloned();
             }
-            let request = on(volume::get(&cluster.project, &pool, &name), &member);
-            Some((pool, cluster.client.send(request).await.ok()?))
+            let volume = get(cluster, &pool, &name).await.ok()?;
+            Some((pool, volume))
         }
     };
-    let gets = Vec::from_iter(wanted.into_iter().map(get));
-    Ok(join_all(gets).await.into_iter().collect())
+    let reads = Vec::from_iter(wanted.into_iter().map(read));
+    Ok(join_all(reads).await.into_iter().collect())
+}
+
+async fn get(cluster: &Cluster, pool: &str, name: &VolumeName) -> Result<Volume, incus::Error> {
+    let request = volume::get(&cluster.project, pool, &name.name);
+    let volume = cluster.client.send(on(request, &name.member)).await?;
+    cluster.reads.volumes.cache.insert(pool, &volume);
+    Ok(volume)
 }
 
 /// Returns the volumes of an offline member, if they can't change in its present outage.
@@ -173,7 +161,13 @@ async fn at_rest(
 }
 
 async fn list(cluster: &Cluster) -> Result<Arc<Volumes>, Error> {
-    let read = of_pools(cluster, |pool| volume::list_of(&cluster.project, pool));
+    let read = async {
+        let volumes = of_pools(cluster, |pool| volume::list_of(&cluster.project, pool)).await?;
+        for (pool, volume) in &volumes {
+            cluster.reads.volumes.cache.insert(pool, volume);
+        }
+        Ok::<_, Error>(volumes)
+    };
     cluster.reads.volumes.list.read(read).await
 }
 

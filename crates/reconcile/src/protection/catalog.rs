@@ -10,7 +10,8 @@ use super::{backup, record};
 use crate::cluster::Cluster;
 use crate::context::{Context, clock};
 use crate::error::Error;
-use crate::{moves, observe, store, volume_copy};
+use crate::observe::stored;
+use crate::{moves, store, volume_copy};
 
 /// Returns the snapshots, copies and volumes that still exist: those of the unit, or those under the name `from`.
 pub async fn read(cluster: &Cluster, unit: &Unit, from: Option<&str>) -> Result<Catalog, Error> {
@@ -64,17 +65,19 @@ pub(super) async fn lacks_snapshot(
 /// Removes the copies from the records whose volumes are gone, so that the agent makes new ones.
 pub(crate) async fn forget_lost_copies(context: &Context) -> Result<(), Error> {
     let cluster = &context.cluster;
-    let fleet = store::read_fleet(cluster).await?;
-    let recent = observe::stored::recent(cluster).await?;
-    if fleet.lost_copies(&cluster.project, &recent).is_empty() {
-        return Ok(());
-    }
-    let volumes = observe::stored::read(cluster).await?;
-    for (unit, ids) in fleet.lost_copies(&cluster.project, &volumes) {
-        record::update(context, &unit, |record| {
-            record.forget_copies(&ids, fleet.revision_of(&unit), clock::now())
-        })
-        .await?;
+    let recent = stored::recent(cluster, stored::MAX_AGE).await?;
+    let known = store::known_fleet(cluster).await?;
+    for (unit, _) in known.lost_copies(&cluster.project, &recent) {
+        // A copy that is recorded before its volumes are read can't be missing because it is new.
+        let fleet = store::read_fleet(cluster).await?;
+        let volumes = stored::of_unit(cluster, &fleet, &unit).await?;
+        let mut lost = fleet.lost_copies(&cluster.project, &volumes).into_iter();
+        if let Some((_, ids)) = lost.find(|(owner, _)| *owner == unit) {
+            record::update(context, &unit, |record| {
+                record.forget_copies(&ids, fleet.revision_of(&unit), clock::now())
+            })
+            .await?;
+        }
     }
     Ok(())
 }

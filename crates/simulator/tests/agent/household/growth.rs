@@ -7,6 +7,7 @@ use domain_protection::moves::Request;
 use domain_spec::app::{AppSpec, AppType};
 use domain_spec::protection::Failover;
 use reconcile::moves;
+use reconcile::observe::stored;
 use reconcile::protection::{self, catalog, restore};
 use reconcile::recovery::{self, Answer};
 use tokio::time::sleep;
@@ -122,6 +123,34 @@ fn the_work_for_one_unit_is_the_same_beside_2_others_and_beside_59() {
             "{operation}: {volumes} volumes grew to {more_volumes}"
         );
     }
+}
+
+#[test]
+fn a_repeated_report_reads_only_the_volumes_that_are_new() {
+    play(async {
+        let Household { site, .. } = &Household::of(10).await;
+        for agent in site.instances_of("agent") {
+            site.power(&agent.name, "freeze").await;
+        }
+        sleep(seconds(5)).await;
+        let reporter = site.person().cluster;
+        let report = async || {
+            let volumes = stored::recent(&reporter, stored::MAX_AGE).await;
+            volumes.expect("the volumes")
+        };
+        let before = report().await;
+        site.apply(&single("new", "m1", "v1"))
+            .await
+            .expect("an app");
+        site.control.take_work();
+        let after = report().await;
+        assert_eq!(after.len(), before.len() + 1);
+        assert_eq!(site.control.take_work().volumes, 1);
+
+        site.control.power_off("m3");
+        sleep(stored::MAX_AGE * 2).await;
+        assert_eq!(report().await, after, "those of an offline member stay");
+    });
 }
 
 #[test]

@@ -94,6 +94,14 @@ impl Session {
         read_cached(&self.look, cluster, || snapshot::read(cluster), of).await
     }
 
+    /// Returns the snapshot of this run's refresh, if there was one. Sends no request.
+    pub(crate) async fn last_look(&self) -> Option<Arc<Snapshot>> {
+        match &*self.look.lock().await {
+            Cache::Cached(_, kept) => kept.clone().ok(),
+            Cache::Empty | Cache::Off => None,
+        }
+    }
+
     /// Returns the shared list of members and their entries. `None` if the server is not clustered.
     pub(crate) async fn members(
         &self,

@@ -182,6 +182,7 @@ pub(crate) async fn read(
         };
     };
     keep_spelling(&schema.attributes, &current, &mut state);
+    crate::plan_rules::empty_transient(&schema.attributes, &mut state);
     ReadState {
         state,
         private,

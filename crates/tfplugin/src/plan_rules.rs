@@ -110,6 +110,15 @@ pub(crate) fn null_write_only(attributes: &[Attribute], value: &mut Value) {
     }
 }
 
+/// Empties the lists that describe an earlier apply.
+pub(crate) fn empty_transient(attributes: &[Attribute], state: &mut Value) {
+    if !state.is_null() {
+        for attribute in attributes.iter().filter(|one| one.transient) {
+            state.set_attr(&attribute.name, Value::List(Vec::new()));
+        }
+    }
+}
+
 /// Turns each unknown element of a nested map into an object of unknown values, if it has a write-only attribute.
 /// OpenTofu requires that attribute to be null even then.
 fn expand_unknown_elements(attribute: &Attribute, value: &mut Value) {

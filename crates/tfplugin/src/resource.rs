@@ -16,6 +16,12 @@ pub trait Resource: Send + Sync + 'static {
     /// not be configured yet.
     fn validate(&self, _config: &Value, _diagnostics: &mut Diagnostics) {}
 
+    /// Adds to the private state what only a plan needs. `config` is null for a destroy, and `prior` for a create.
+    ///
+    /// OpenTofu reports each byte that [`Resource::read`] changes in the private state as drift, and `read` doesn't know
+    /// the configuration. This method runs again in the apply, which fails if the two plans then differ.
+    async fn before_plan(&self, _config: &Value, _prior: &Value, _private: &mut Vec<u8>) {}
+
     /// Modifies the [`Plan`] after the schema's rules have run. Destroy plans call this method too. It must depend only
     /// on its argument, because OpenTofu plans each change twice and requires the same result.
     fn plan(&self, _plan: &mut Plan<'_>) {}

@@ -132,6 +132,8 @@ pub struct Attribute {
     pub replace: Replace,
     /// Whether a computed attribute keeps its prior value in an update plan, instead of becoming unknown.
     pub keep_prior: bool,
+    /// Whether a computed list of the resource describes one apply, and is empty in later runs.
+    pub transient: bool,
     /// The planned value when the configuration omits the attribute.
     pub default: Option<Value>,
     /// Compares the configured value with the prior value. If they are equivalent, the plan keeps the prior value.
@@ -233,6 +235,7 @@ impl Attribute {
             write_only: false,
             replace: Replace::Never,
             keep_prior: false,
+            transient: false,
             default: None,
             same_meaning: None,
             validator: None,
@@ -316,6 +319,12 @@ impl Attribute {
     /// Keeps a computed attribute's non-null prior value in an update plan, instead of marking it unknown.
     pub fn keep_prior(mut self) -> Attribute {
         self.keep_prior = true;
+        self
+    }
+
+    /// Empties a computed list of the resource when OpenTofu loads the state, so that no refresh reports that as drift.
+    pub fn transient(mut self) -> Attribute {
+        self.transient = true;
         self
     }
 

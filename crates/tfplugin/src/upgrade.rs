@@ -1,7 +1,7 @@
 //! Decodes a stored state for UpgradeResourceState. If the state has the current schema version, extra attributes are
 //! dropped and missing ones become null. For any other version, `Resource::upgrade` converts the state.
 
-use crate::plan_rules::null_write_only;
+use crate::plan_rules::{empty_transient, null_write_only};
 use crate::{Diagnostic, Resource, Schema, Value, json};
 
 /// Converts a stored state to the current schema.
@@ -32,5 +32,22 @@ pub(crate) fn upgrade(
         .at(error.path)
     })?;
     null_write_only(&schema.attributes, &mut state);
+    empty_transient(&schema.attributes, &mut state);
     Ok(state)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Attribute, Type};
+
+    #[test]
+    fn only_a_transient_list_is_emptied() {
+        let list = |name| Attribute::list(name, Type::String).computed();
+        let one = || Value::List(vec!["stop".into()]);
+        let mut state = Value::object([("steps", one()), ("ports", one())]);
+        empty_transient(&[list("steps").transient(), list("ports")], &mut state);
+        assert_eq!(state.attr("steps"), &Value::List(Vec::new()));
+        assert_eq!(state.attr("ports"), &one());
+    }
 }

@@ -3,6 +3,7 @@
 
 mod addresses;
 mod agent;
+mod before_plan;
 mod change;
 mod data_checks;
 pub(super) mod defaults;
@@ -80,6 +81,14 @@ impl Resource for App {
         issues.extend(domain_protection::admit::check_declared(&declared));
         diagnostics.extend(diagnose::issues(&issues));
         diagnostics.extend(diagnose::warnings(&declared.unsplit_commands()));
+    }
+
+    async fn before_plan(&self, config: &Value, prior: &Value, private: &mut Vec<u8>) {
+        if let Some(mut seen) = private::Private::read(private).filter(|_| !prior.is_null()) {
+            let config = &defaults::fill(config, prior);
+            before_plan::complete(&self.session, config, prior, &mut seen).await;
+            *private = seen.write();
+        }
     }
 
     fn plan(&self, plan: &mut Plan<'_>) {
@@ -302,6 +311,8 @@ impl App {
         }
         plan.diagnostics
             .extend(self.session.stacks.add_app(plan.config));
+        plan.diagnostics
+            .extend(self.session.stacks.check_replacement(plan.prior));
         plan.diagnostics
             .extend(self.session.networks.add_app(plan.config));
     }

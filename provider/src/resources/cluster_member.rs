@@ -73,6 +73,16 @@ impl Resource for ClusterMember {
         diagnostics.extend(diagnose::issues(&model::declared(config).check()));
     }
 
+    async fn before_plan(&self, _config: &Value, prior: &Value, private: &mut Vec<u8>) {
+        if !prior.is_null()
+            && let Ok(cluster) = self.session.expected_cluster(cluster_in_fields(private))
+            && let Ok(seen) = self.session.members(&cluster).await
+            && let Some(seen) = &*seen
+        {
+            private::set_members(private, &seen.read_cluster);
+        }
+    }
+
     fn plan(&self, plan: &mut Plan<'_>) {
         self.session.planned_members.add(plan.config);
         plan::plan(plan);
@@ -222,7 +232,7 @@ impl ClusterMember {
         if entry.is_some_and(|entry| entry.is_pending() && Some(&entry.owner) == owner.as_ref()) {
             pending::set_waiting(&mut read.state, join);
             read.diagnostics.extend(pending::warning(name, join));
-            read.private = private::encode(view, false, join);
+            private::refresh(&mut read.private, view, false, join);
             return;
         }
         read.state.set_attr("join_state", Value::Null);
@@ -253,7 +263,7 @@ impl ClusterMember {
         // the user must still be able to apply a new `on_destroy`.
         let is_gone = member.status == Status::Offline;
         let unsettled = !is_gone && claim::has_unfinished_change(entry, owner.as_deref());
-        read.private = private::encode(view, unsettled, join);
+        private::refresh(&mut read.private, view, unsettled, join);
     }
 
     async fn find(&self, name: &str) -> Result<Value, Diagnostic> {

@@ -21,6 +21,10 @@ impl InState {
         self.units().extend(name.map(str::to_owned).map(kind));
     }
 
+    pub(super) fn has(&self, unit: &Unit) -> bool {
+        self.units().contains(unit)
+    }
+
     fn units(&self) -> MutexGuard<'_, BTreeSet<Unit>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -40,15 +44,8 @@ pub(super) async fn check(
         }
         Unit::Stack(_) => look.fleet.stack(name)?.created.is_some(),
     };
-    if session.in_state.units().contains(&unit) {
-        let has_apps = matches!(unit, Unit::Stack(_)) && look.fleet.apps_of(name).next().is_some();
-        return has_apps.then(|| {
-            Diagnostic::warning(format!("Stack {name} can't be replaced while it has apps"))
-                .detail("The apply refuses to destroy it, unless it destroys those apps first. Replace the apps instead.")
-        });
-    }
     // The summary has no name, so OpenTofu merges the warnings of a whole project.
-    exists.then(|| {
+    (exists && !session.in_state.has(&unit)).then(|| {
         Diagnostic::warning("The plan creates what exists already").detail(format!(
             "The fleet has the {unit}, and this resource isn't in the state. If you have renamed the resource, add a `moved` \
              block. Otherwise the apply refuses it. Bring your state to this computer, or run `tofu import ADDRESS {name}`."

@@ -83,6 +83,21 @@ impl Resource for Job {
         diagnostics.extend(plan::short_timeouts(config));
     }
 
+    /// A job that loses its schedule runs in the apply, unless a scheduled run has succeeded.
+    async fn before_plan(&self, config: &Value, prior: &Value, private: &mut Vec<u8>) {
+        let mut kept = Private::read(private);
+        if !config.is_null()
+            && config.attr("schedule").is_null()
+            && !prior.attr("schedule").is_null()
+            && let Ok(cluster) = self.session.expected_cluster(kept.cluster())
+            && let Ok(fleet) = reconcile::store::read_fleet(&cluster).await
+            && let Some(job) = fleet.jobs.get(name_of(prior))
+        {
+            kept.succeeded = Private::of(None, job).succeeded;
+            *private = kept.write();
+        }
+    }
+
     fn plan(&self, plan: &mut Plan<'_>) {
         plan::plan(plan);
         if plan.attr_changed("image") {
@@ -222,11 +237,14 @@ fn observe(cluster: &Cluster, look: &Snapshot, read: &mut ReadState) {
             .diagnostics
             .extend(found.map(|one| Diagnostic { severity, ..one }));
     }
-    read.state.set_attr("steps", Value::List(Vec::new()));
     let is_applied = entry.is_idle() && *read.state.attr("revision") == Value::from(entry.revision);
-    let private = Private {
+    let mut private = Private {
         is_outdated: !is_applied,
         ..Private::of(look.cluster.clone(), job)
     };
+    // A scheduled run is no drift.
+    if !read.state.attr("schedule").is_null() {
+        private.succeeded = None;
+    }
     read.private = private.write();
 }

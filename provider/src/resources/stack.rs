@@ -9,9 +9,12 @@ mod schema;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use domain_fleet::store::entry::Entry;
 use domain_fleet::unit::Unit;
 use domain_protection::lost;
 use domain_spec::app::declared::SpecError;
+use domain_spec::stack::StackSpec;
+use domain_spec::value::issue::Issue;
 use domain_workloads::stack::admit;
 use reconcile::cluster::Cluster;
 use reconcile::observe::snapshot::Snapshot;
@@ -25,7 +28,7 @@ use super::lost_volumes;
 use super::unfinished::Unfinished;
 use crate::session::{NoCluster, Session};
 use crate::{diagnose, strict};
-use model::{Private, name_of};
+use model::{Private, RefreshedStack, name_of};
 pub(crate) use planned::PlannedStacks;
 
 pub(crate) struct Stack {
@@ -84,8 +87,23 @@ impl Resource for Stack {
         }
     }
 
+    async fn before_plan(&self, config: &Value, prior: &Value, private: &mut Vec<u8>) {
+        let mut kept = Private::read(private);
+        if kept.seen.is_none()
+            && plan::is_edited(config, prior)
+            && let Ok(cluster) = self.session.expected_cluster(kept.cluster())
+            && let Ok(look) = self.session.look(&cluster).await
+            && let Some(entry) = look.fleet.stack(name_of(prior))
+        {
+            kept.seen = refreshed(&cluster, &look, name_of(prior), entry).ok();
+            *private = kept.write();
+        }
+    }
+
     fn plan(&self, plan: &mut Plan<'_>) {
-        self.session.stacks.add_stack(plan.config);
+        let unit = Unit::Stack(name_of(plan.config).to_owned());
+        let is_replaced = plan.is_create() && self.session.in_state.has(&unit);
+        self.session.stacks.add_stack(plan.config, is_replaced);
         self.deposed.record(plan);
         self.session.in_state.add(Unit::Stack, plan.prior);
         plan::plan(plan);
@@ -203,7 +221,8 @@ impl Resource for Stack {
     async fn update(&self, request: UpdateRequest, call: &Call) -> Applied {
         // If the planned `revision` is known, only the OpenTofu state changes, so send no request to Incus.
         if !request.planned.attr("revision").is_unknown() {
-            return Applied::new(request.planned).private(request.private);
+            let private = Private::on(Private::read(&request.private).cluster());
+            return Applied::new(request.planned).private(private.write());
         }
         match self.cluster_to_write(&request.private).await {
             Ok(cluster) => {
@@ -255,10 +274,10 @@ fn observe(cluster: &Cluster, look: &Snapshot, read: &mut ReadState) {
         read.state = Value::Null;
         return;
     };
-    let observed = look.stack(name);
     let is_own = read.state.attr("owner").as_str() == Some(&entry.owner);
     // Keep a deleted stack in the state if an interrupted destroy left volumes that it should have deleted.
-    let has_rest = is_own && model::deletes_volumes(&read.state) && !observed.volumes.is_empty();
+    let has_rest =
+        is_own && model::deletes_volumes(&read.state) && !look.stack(name).volumes.is_empty();
     if entry.deleted.is_some() && !has_rest {
         read.state = Value::Null;
         return;
@@ -266,8 +285,8 @@ fn observe(cluster: &Cluster, look: &Snapshot, read: &mut ReadState) {
     if !is_own {
         return read.diagnostics.push(diagnose::stack::other_owner(name));
     }
-    let spec = match admit::check_entry(name, entry, &cluster.project) {
-        Ok(spec) => spec,
+    let seen = match refreshed(cluster, look, name, entry) {
+        Ok(seen) => seen,
         Err(issue) => {
             // If a newer provider wrote the stack's entry, warn instead of failing, so that the plan can continue.
             let severity = entry
@@ -280,6 +299,7 @@ fn observe(cluster: &Cluster, look: &Snapshot, read: &mut ReadState) {
                 .extend(told.map(|one| Diagnostic { severity, ..one }));
         }
     };
+    let spec = &seen.published;
     // A standalone server has no members, so the state keeps the `member` that the user wrote.
     if spec.member.is_some() {
         read.state.set_attr(
@@ -288,14 +308,23 @@ fn observe(cluster: &Cluster, look: &Snapshot, read: &mut ReadState) {
         );
     }
     read.state.set_attr("revision", entry.revision);
-    read.state.set_attr("steps", Value::List(Vec::new()));
+    // OpenTofu reports each change of the private state as drift, and `seen` changes with the stack's apps.
     let private = Private {
-        seen: Some(model::RefreshedStack {
-            published: spec.clone(),
-            is_applied: entry.is_idle(),
-            observed,
-        }),
+        seen: Some(seen).filter(|seen| !plan::is_at_rest(&read.state, seen)),
         ..Private::on(look.cluster.clone())
     };
     read.private = private.write();
+}
+
+fn refreshed(
+    cluster: &Cluster,
+    look: &Snapshot,
+    name: &str,
+    entry: &Entry<StackSpec>,
+) -> Result<RefreshedStack, Issue> {
+    Ok(RefreshedStack {
+        published: admit::check_entry(name, entry, &cluster.project)?.clone(),
+        is_applied: entry.is_idle(),
+        observed: look.stack(name),
+    })
 }

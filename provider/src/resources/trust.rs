@@ -65,7 +65,12 @@ impl Trust {
         if planned.attr("steps").is_unknown() {
             planned.set_attr("steps", Value::List(Vec::new()));
         }
-        let mut applied = Applied::new(planned).private(Private::on(&cluster).write());
+        // OpenTofu would report it as drift if the next refresh added what it reads.
+        let private = match Box::pin(trust::read(&cluster)).await {
+            Ok((Some(record), seen)) => Private::on(&cluster).with_seen(record, seen),
+            _ => Private::on(&cluster),
+        };
+        let mut applied = Applied::new(planned).private(private.write());
         applied.diagnostics.extend(diagnose::warnings(&warnings));
         applied.diagnostics.extend(self.session.notices(&cluster));
         Ok(applied)
@@ -83,12 +88,7 @@ impl Trust {
             read.state = Value::Null;
             return Ok(());
         };
-        read.state.set_attr("steps", Value::List(Vec::new()));
-        let private = Private {
-            seen: Some((record, seen)),
-            ..Private::on(&cluster)
-        };
-        read.private = private.write();
+        read.private = Private::on(&cluster).with_seen(record, seen).write();
         Ok(())
     }
 
@@ -116,6 +116,14 @@ impl Resource for Trust {
         match model::declared(config).certificates() {
             Err(SpecError::Refused(issues)) => diagnostics.extend(diagnose::issues(&issues)),
             _ => diagnostics.extend(model::break_glass(config).err()),
+        }
+    }
+
+    async fn before_plan(&self, _config: &Value, _prior: &Value, private: &mut Vec<u8>) {
+        let mut kept = Private::read(private);
+        if let Some((_, seen)) = &mut kept.seen {
+            seen.at = reconcile::context::clock::now();
+            *private = kept.write();
         }
     }
 

@@ -88,6 +88,10 @@ impl Guarded {
 #[async_trait]
 #[deny(clippy::missing_trait_methods)]
 impl Resource for Guarded {
+    async fn before_plan(&self, config: &Value, prior: &Value, private: &mut Vec<u8>) {
+        self.inner.before_plan(config, prior, private).await;
+    }
+
     fn plan(&self, plan: &mut Plan<'_>) {
         self.inner.plan(plan);
         let refusals = self.refusals(plan.config);

@@ -13,10 +13,15 @@ impl Server {
         let planned = self.shared.calls.run(move |call| async move {
             let kind = shared.resources.find(&request.type_name)?;
             let before = request.prior_identity.clone();
-            let request = kind.plan_request(request)?;
+            let mut request = kind.plan_request(request)?;
             // Ignore the prior identity in a create: if the create is part of a replacement, it is the old object's.
             let before = before.filter(|_| !request.prior.is_null());
             let (config, prior) = (request.config.clone(), request.prior.clone());
+            tokio::select! {
+                biased;
+                () = kind.handler.before_plan(&config, &prior, &mut request.private) => {}
+                () = call.until_stopped() => {}
+            }
             let mut planned = planning::plan(&*kind.handler, kind.schema(), request);
             if !planned.diagnostics.has_errors() {
                 let found = if planned.state.is_null() {

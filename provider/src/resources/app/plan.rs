@@ -14,8 +14,9 @@ use domain_spec::image::Track;
 use domain_spec::value::moment::Moment;
 use domain_workloads::adoption::{self, Refusal};
 use domain_workloads::preflight::{data_location, process};
+use domain_workloads::rollout::Inputs;
 use domain_workloads::rollout::forecast::{self, Forecast};
-use domain_workloads::rollout::{Inputs, phase};
+use domain_workloads::rollout::phase::{self, Phase};
 use domain_workloads::service::check;
 use domain_workloads::stack::isolation;
 use domain_workloads::{COMPUTED_ATTRIBUTES, power};
@@ -233,11 +234,17 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>, is_isolated: Option<b
     if private.as_ref().is_some_and(|seen| seen.work.is_stopped) {
         plan.diagnostics.push(stays_stopped(&spec));
     } else if let Some(seen) = &private {
+        // An apply that waits succeeds only if the app serves.
+        let waits = plan.config.attr("wait").as_bool().unwrap_or(true);
+        if waits && plan.prior.attr("phase").as_str() == Some(Phase::Serving.as_str()) {
+            plan.keep_prior("phase");
+            plan.set("last_error", Value::Null);
+        }
         // The apply decides whether an app with a new address moves to a bridge of its own.
         if !spec.gains_address(published) && moves::leaving(&spec, seen).is_empty() {
             plan.set(
                 "workloads",
-                known::workloads(&spec, seen, plan.prior.attr("workloads")),
+                known::workloads(&spec, seen, plan.prior.attr("workloads"), waits),
             );
         }
         if known::keeps_endpoints(&spec, seen, prior.as_ref()) {
@@ -247,9 +254,10 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>, is_isolated: Option<b
     let outage = prior.and_then(|prior| check::outage(&prior, &spec));
     plan.diagnostics
         .extend(outage.map(|outage| diagnose::outage(&spec, outage)));
+    let is_looked_up = private.is_some_and(|seen| seen.new_image.is_some());
     match digest {
         // The agent may update the image before the apply, which then keeps that image.
-        Some(digest) if !new_image && spec.image.track != Track::Auto => {
+        Some(digest) if (!new_image || is_looked_up) && spec.image.track != Track::Auto => {
             plan.set("image_digest", digest)
         }
         _ => plan.set_unknown("image_digest"),
@@ -309,7 +317,7 @@ fn predict(spec: &AppSpec, seen: &Private) -> Result<Forecast, Vec<Refusal>> {
 ///
 /// Normally uses the digest in the state, or a newer digest that `track = "follow"` has found. `is_new` means that the
 /// image changed or its last rollout failed. In that case, uses the digest that an interrupted apply published, or else
-/// the digest that the last refresh looked up for the failed image.
+/// the digest that the image's name points to now.
 fn with_planned_digest(
     mut spec: AppSpec,
     prior: &Value,
@@ -324,6 +332,7 @@ fn with_planned_digest(
         seen.and_then(|seen| {
             let published = seen.spec.as_ref();
             entry::previous_digest(published, &seen.work, &spec)
+                .or_else(|| seen.new_image.clone())
                 .or_else(|| seen.failed_digest(&spec))
         })
     };

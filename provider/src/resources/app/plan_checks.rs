@@ -23,7 +23,7 @@ use crate::session::Session;
 use crate::strict::{self, consent};
 
 /// The timeout of each plan check. A check that times out is skipped, because the apply checks the server again.
-const TIME_LIMIT: Duration = Duration::from_secs(15);
+pub(super) const TIME_LIMIT: Duration = Duration::from_secs(15);
 
 /// A followed tag brings a new image without a new declaration.
 fn follows(spec: &AppSpec) -> bool {

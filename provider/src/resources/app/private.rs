@@ -14,7 +14,7 @@ use domain_workloads::adoption::AdoptableInstance;
 use domain_workloads::rollout::has_every_workload;
 use incus::KnownCluster;
 use reconcile::store::AppRecord;
-use serde::{Deserialize, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 use tfplugin::Value;
 
 /// The app as of the last refresh or apply.
@@ -26,7 +26,6 @@ pub(super) struct Private {
     pub(super) applied_revision: u64,
     /// The spec of the latest revision.
     pub(super) spec: Option<AppSpec>,
-    #[serde(serialize_with = "with_stopped_names")]
     pub(super) observation: Observation,
     /// The rollout record.
     pub(super) work: RolloutRecord,
@@ -36,6 +35,9 @@ pub(super) struct Private {
     /// apply then looks the name up again. The plan uses this digest to predict which workloads can stay.
     #[serde(default)]
     pub(super) failed_image: Option<String>,
+    /// The digest of the OCI image that the configuration names in place of the state's. Only a plan has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) new_image: Option<String>,
     /// The current digest of an image with `track = "follow"`, if the lookup succeeded.
     #[serde(default)]
     pub(super) followed: Option<String>,
@@ -51,10 +53,10 @@ pub(super) struct Private {
     /// Whether the agent is working on the app, in which case an apply has nothing to do.
     #[serde(default)]
     pub(super) with_agent: bool,
-    /// The stacks of the fleet that are isolated. The app may be about to join any of them.
+    /// Those that are isolated among the app's stack and the stack that it is about to join.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) isolated_stacks: BTreeSet<String>,
-    /// A sentence for each job or move that a change of the app would interrupt.
+    /// A sentence for each job or move that a change of the app would interrupt. Only a plan has them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) running_work: Vec<String>,
     /// The published settings of an agent app.
@@ -79,25 +81,6 @@ pub(super) struct Private {
     /// The cluster's host name, if a trusted CA issued its certificate. The provider then accepts renewed certificates.
     #[serde(default)]
     pub(super) cluster_host: Option<String>,
-}
-
-/// Serializes `observation` and adds the field `unfinished`, which lists the stopped workloads for older providers.
-fn with_stopped_names<S: Serializer>(
-    observation: &Observation,
-    serializer: S,
-) -> Result<S::Ok, S::Error> {
-    #[derive(Serialize)]
-    struct Stored<'a> {
-        #[serde(flatten)]
-        observation: &'a Observation,
-        unfinished: BTreeSet<&'a String>,
-    }
-    let unfinished = observation.stopped().collect();
-    Stored {
-        observation,
-        unfinished,
-    }
-    .serialize(serializer)
 }
 
 impl Private {
@@ -143,6 +126,7 @@ impl Private {
                 .unwrap_or_default(),
             at,
             failed_image: None,
+            new_image: None,
             followed: None,
             remade: None,
             changed_login: None,
@@ -193,6 +177,27 @@ impl Private {
         let stored = self.machines_with_secrets.as_ref();
         spec.node_secrets.is_some()
             && stored.is_some_and(|stored| machines.any(|machine| !stored.contains(machine)))
+    }
+
+    /// Whether both give the same plans for an app that is at rest. OpenTofu reports any other bytes as drift.
+    pub(super) fn plans_like(&self, other: &Self) -> bool {
+        let [own, other] = [self, other].map(|one| one.clone().without_times().write());
+        own == other
+    }
+
+    fn without_times(mut self) -> Self {
+        self.at = Moment(0);
+        self.running_work.clear();
+        let digest = self
+            .spec
+            .as_ref()
+            .and_then(|spec| spec.image.digest.as_ref());
+        self.followed.take_if(|followed| Some(&*followed) == digest);
+        for workload in &mut self.observation.workloads {
+            workload.healthy_since = workload.healthy_since.map(|_| Moment(0));
+            workload.started_at.clear();
+        }
+        self
     }
 
     /// Parses the private state. Returns `None` if it is missing or unreadable.

@@ -17,7 +17,7 @@ use reconcile::store::AppRecord;
 use tfplugin::{Diagnostic, Diagnostics, ReadRequest, ReadState, Value};
 
 use super::private::Private;
-use super::{App, agent, import, model, schema, state};
+use super::{App, agent, import, model, state};
 use crate::diagnose::{self, UnresponsiveReason};
 use crate::image_cache::LookupResult;
 use crate::resources::private_state::cluster_in_fields;
@@ -152,8 +152,6 @@ impl App {
         {
             read.state.set_attr(attribute, value);
         }
-        // Clear the steps of the last apply. Otherwise the next plan would show them as removed list elements.
-        read.state.set_attr("rollout_steps", schema::no_steps());
         read.state.set_attr("phase", phase.as_str());
         read.state.set_attr("revision", entry.revision);
         // A restore can bring back an earlier image of the same name.
@@ -197,20 +195,21 @@ impl App {
             failed_image: looked_up.failed,
             followed: looked_up.followed,
             remade: looked_up.remade,
-            running_work: domain_fleet::interruption::running_work(&look.fleet, name),
-            isolated_stacks: look
-                .fleet
-                .stacks
-                .keys()
-                .filter(|name| look.fleet.is_isolated(Some(name)))
-                .cloned()
+            isolated_stacks: record
+                .spec()
+                .and_then(|spec| spec.stack.clone())
+                .filter(|stack| look.fleet.is_isolated(Some(stack)))
+                .into_iter()
                 .collect(),
             changed_login: record
                 .spec()
                 .and_then(|spec| image::changed_login(cluster, spec, record)),
             ..Private::new(name, record, &observation, look.at, look.cluster.clone())
         };
-        read.private = private.write();
+        let is_at_rest = matches!(phase, Phase::Serving | Phase::Stopped);
+        if !is_at_rest || Private::read(&read.private).is_none_or(|old| !old.plans_like(&private)) {
+            read.private = private.write();
+        }
     }
 
     /// After a failed rollout, looks up the image's current digest. On `None`, the plan assumes that the image changed.

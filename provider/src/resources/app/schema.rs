@@ -295,8 +295,8 @@ fn outputs() -> Vec<Attribute> {
             "The app's lasting address on each of its private networks. Null unless the app is exclusive and has one replica.",
         ),
         computed(Attribute::string("lan_mac")).describe("The MAC address of the card on the LAN, for a reservation in your router."),
-        computed(Attribute::list("rollout_steps", Type::String)).describe(
-            "The steps that the apply will take. The next refresh empties the list.",
+        computed(Attribute::list("rollout_steps", Type::String)).transient().describe(
+            "The steps that the apply will take. The next plan empties the list.",
         ),
         computed(Attribute::nested_map("workloads", [
             Attribute::string("instance").computed().describe("The name of the Incus instance."),

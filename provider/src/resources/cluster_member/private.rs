@@ -47,27 +47,54 @@ pub(super) fn found(bytes: &[u8]) -> Option<JoinRecord> {
     read(bytes).found
 }
 
-/// Serializes the private state. Returns an empty vector on failure, which `read` treats as a missing state.
+impl Private {
+    fn new(view: &ClusterSnapshot, unsettled: bool, join: Option<&JoinRecord>) -> Self {
+        let members = view.seen.members.iter();
+        Self {
+            cluster: view.fingerprint.map(|cluster| cluster.to_string()),
+            cluster_host: view.host.clone(),
+            members: view.members.keys().cloned().collect(),
+            incusos: members
+                .filter(|one| one.server.as_ref().is_some_and(|server| server.incusos))
+                .map(|one| one.name.clone())
+                .collect(),
+            unsettled,
+            found: join.filter(|record| record.found.is_some()).cloned(),
+        }
+    }
+
+    /// Returns an empty vector on failure, which `read` treats as a missing state.
+    fn write(&self) -> Vec<u8> {
+        serde_json::to_vec(self).unwrap_or_default()
+    }
+}
+
 pub(super) fn encode(
     view: &ClusterSnapshot,
     unsettled: bool,
     join: Option<&JoinRecord>,
 ) -> Vec<u8> {
-    let private = Private {
-        cluster: view.fingerprint.map(|cluster| cluster.to_string()),
-        cluster_host: view.host.clone(),
-        members: view.members.keys().cloned().collect(),
-        incusos: view
-            .seen
-            .members
-            .iter()
-            .filter(|one| one.server.as_ref().is_some_and(|server| server.incusos))
-            .map(|one| one.name.clone())
-            .collect(),
-        unsettled,
-        found: join.filter(|record| record.found.is_some()).cloned(),
-    };
-    serde_json::to_vec(&private).unwrap_or_default()
+    Private::new(view, unsettled, join).write()
+}
+
+/// Keeps the bytes if only the other members have changed. OpenTofu would report that as drift of this one.
+pub(super) fn refresh(
+    bytes: &mut Vec<u8>,
+    view: &ClusterSnapshot,
+    unsettled: bool,
+    join: Option<&JoinRecord>,
+) {
+    let (mut kept, new) = (bytes.clone(), encode(view, unsettled, join));
+    set_members(&mut kept, view);
+    if kept != new {
+        *bytes = new;
+    }
+}
+
+pub(super) fn set_members(bytes: &mut Vec<u8>, view: &ClusterSnapshot) {
+    let (mut kept, now) = (read(bytes), Private::new(view, false, None));
+    (kept.members, kept.incusos) = (now.members, now.incusos);
+    *bytes = kept.write();
 }
 
 #[cfg(test)]
@@ -107,6 +134,21 @@ mod tests {
             assert_eq!(members(&lost), [""; 0]);
             assert!(!is_unsettled(&lost));
         }
+    }
+
+    #[test]
+    fn a_member_that_joins_later_is_no_drift_of_the_first() {
+        let mut view = ClusterSnapshot::default();
+        let applied = encode(&view, false, None);
+        view.members
+            .insert("b".to_owned(), incus::cluster::Member::default());
+        let mut kept = applied.clone();
+        refresh(&mut kept, &view, false, None);
+        assert_eq!(kept, applied);
+        set_members(&mut kept, &view);
+        assert_eq!(members(&kept), ["b"]);
+        refresh(&mut kept, &view, true, None);
+        assert!(is_unsettled(&kept));
     }
 
     /// Earlier releases of the provider stored only the field `cluster` in the private state.

@@ -36,7 +36,7 @@ pub(super) fn schema() -> Schema {
         computed(Attribute::string("owner")).describe("A random ID that marks this configuration as the owner of the job."),
         computed(Attribute::number("revision")).describe("The revision number of the job's declaration in the fleet project."),
         computed(Attribute::string("image_digest")).describe("The manifest digest of the image that the job uses. Null with `exec`."),
-        computed(Attribute::list("steps", Type::String)).describe("What the apply will do, such as running the job. The next refresh empties the list."),
+        computed(Attribute::list("steps", Type::String)).transient().describe("What the apply will do, such as running the job. The next plan empties the list."),
     ])
 }
 

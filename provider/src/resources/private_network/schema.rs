@@ -26,8 +26,8 @@ pub(super) fn schema() -> Schema {
         timeouts_attribute(&["create", "update", "delete"]),
         computed(Attribute::string("bridge")).describe("The name of the network's bridge in Incus."),
         computed(Attribute::string("owner")).describe("A random ID that marks this configuration as the owner of the network."),
-        computed(Attribute::list("steps", Type::String)).describe(
-            "The repairs that the apply will make, such as connecting a member that has joined. The next refresh empties the list.",
+        computed(Attribute::list("steps", Type::String)).transient().describe(
+            "The repairs that the apply will make, such as connecting a member that has joined. The next plan empties the list.",
         ),
     ])
 }

@@ -78,7 +78,7 @@ pub(super) fn imported(declaration: &Json, owner: &str) -> Value {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Private {
-    /// The stack as of the last refresh.
+    /// The stack as the cluster has it. A refresh sets it only if the stack is not at rest, and a plan only for an edit.
     pub(super) seen: Option<RefreshedStack>,
     /// During a replacement, the new stack's name. Planning the new stack sets it, and destroying the old one reads it.
     pub(super) successor: Option<String>,

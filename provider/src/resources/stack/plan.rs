@@ -38,14 +38,45 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
     match (spec, private.seen) {
         (Some(_), _) if is_replaced => {}
         (Some(spec), Some(seen)) => plan_update(plan, &spec, &seen),
-        // The private state is empty (`-refresh=false`), so plan a change only if an attribute has changed.
-        (Some(_), None)
-            if !["member", "allow_stop", "isolated", "volumes"]
-                .iter()
-                .chain(&crate::resources::protection::STORED)
-                .any(|name| plan.attr_changed(name)) => {}
+        (Some(_), None) if !published().any(|name| plan.attr_changed(name)) => {}
         _ => change(plan, Value::Unknown),
     }
+}
+
+/// Returns the attributes that the fleet project stores.
+fn published() -> impl Iterator<Item = &'static str> {
+    ["member", "allow_stop", "isolated", "volumes"]
+        .into_iter()
+        .chain(crate::resources::protection::STORED)
+}
+
+/// Whether the configuration of an existing stack may differ from its state.
+pub(super) fn is_edited(config: &Value, prior: &Value) -> bool {
+    let is_chosen = |name: &str| name == "member" && config.attr(name).is_null();
+    !config.is_null()
+        && !prior.is_null()
+        && published().any(|name| !is_chosen(name) && config.attr(name) != prior.attr(name))
+}
+
+/// Whether the cluster has the stack as the state declares it, so that a plan without an edit has nothing to say.
+pub(super) fn is_at_rest(state: &Value, seen: &RefreshedStack) -> bool {
+    let Ok(declared) = declared(state).spec() else {
+        return false;
+    };
+    let spec = with_defaults(&declared, seen);
+    spec == seen.published
+        && seen.is_applied
+        && spec.moved_from.is_none()
+        && seen.observed.has_member(spec.member.as_deref())
+        && step::steps(&spec, &seen.observed).is_empty()
+}
+
+fn with_defaults(declared: &StackSpec, seen: &RefreshedStack) -> StackSpec {
+    let mut spec = admit::with_published_defaults(declared, Some(&seen.published));
+    if seen.observed.members.is_empty() {
+        spec.member = None;
+    }
+    spec
 }
 
 fn plan_update(plan: &mut Plan<'_>, declared: &StackSpec, seen: &RefreshedStack) {
@@ -54,10 +85,7 @@ fn plan_update(plan: &mut Plan<'_>, declared: &StackSpec, seen: &RefreshedStack)
         observed,
         ..
     } = seen;
-    let mut spec = admit::with_published_defaults(declared, Some(published));
-    if observed.members.is_empty() {
-        spec.member = None;
-    }
+    let spec = with_defaults(declared, seen);
     let kept = kept_member_warning(
         &Unit::Stack(spec.name.clone()),
         spec.member.as_deref(),

@@ -2,13 +2,13 @@
 //! a stack before the apps that refer to it. Of two conflicting apps, the one planned later reports the conflict.
 
 use core::time::Duration;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use domain_spec::app::AppType;
 use domain_spec::stack::StackSpec;
 use domain_workloads::stack::apps::{self, StackApp};
-use tfplugin::{Diagnostics, Value};
+use tfplugin::{Diagnostic, Diagnostics, Value};
 use tokio::time::timeout;
 
 use super::model::declared;
@@ -28,17 +28,22 @@ struct Configuration {
     stacks: BTreeMap<String, Option<StackSpec>>,
     /// The value of `isolated`, by the name of each planned stack in which it is known.
     isolated: BTreeMap<String, bool>,
+    /// The stacks that the plan replaces with one of the same name.
+    replaced: BTreeSet<String>,
     apps: BTreeMap<String, StackApp>,
 }
 
 impl PlannedStacks {
-    pub(super) fn add_stack(&self, config: &Value) {
+    pub(super) fn add_stack(&self, config: &Value, is_replaced: bool) {
         let mut declared = declared(config);
         // Apps only need the stack's volumes, so drop `member`. An unknown `member` would make `spec()` fail.
         declared.member = domain_spec::value::given::Given::Absent;
         if let Some(name) = declared.name.known() {
             let mut planned = self.lock();
             planned.stacks.insert(name.clone(), declared.spec().ok());
+            if is_replaced {
+                planned.replaced.insert(name.clone());
+            }
             if !declared.isolated.is_unknown() {
                 let is_isolated = declared.isolated.known() == Some(&true);
                 planned.isolated.insert(name.clone(), is_isolated);
@@ -65,6 +70,15 @@ impl PlannedStacks {
 
     pub(crate) fn has(&self, stack: &str) -> bool {
         self.lock().stacks.contains_key(stack)
+    }
+
+    /// Warns if the plan replaces the stack of an app that exists. OpenTofu drops the warnings of the stack's own second plan.
+    pub(crate) fn check_replacement(&self, prior: &Value) -> Option<Diagnostic> {
+        let stack = prior.attr("stack").as_str()?;
+        self.lock().replaced.remove(stack).then(|| {
+            Diagnostic::warning(format!("Stack {stack} can't be replaced while it has apps"))
+                .detail("The apply refuses to destroy it, unless it destroys those apps first. Replace the apps instead.")
+        })
     }
 
     /// Records an app, and returns its conflicts with the stacks and apps planned so far.

@@ -45,8 +45,8 @@ pub(super) fn schema() -> Schema {
             stack."),
         computed(Attribute::number("revision")).describe("The revision number of the stack's declaration in the fleet \
             project."),
-        computed(Attribute::list("steps", Type::String)).describe(
-            "The steps that the apply will take on the volumes, such as recreating a deleted volume. The next refresh \
+        computed(Attribute::list("steps", Type::String)).transient().describe(
+            "The steps that the apply will take on the volumes, such as recreating a deleted volume. The next plan \
              empties the list.",
         ),
     ])

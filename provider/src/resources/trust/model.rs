@@ -63,7 +63,7 @@ pub(super) fn imported(record: &TrustRecord) -> Value {
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Private {
-    /// What the last refresh has read.
+    /// What the last refresh or apply has read.
     pub(super) seen: Option<(TrustRecord, ObservedTrust)>,
     pub(super) cluster: Option<PinnedCluster>,
 }
@@ -75,6 +75,13 @@ impl Private {
             seen: None,
             cluster: known.map(PinnedCluster::from),
         }
+    }
+
+    /// Leaves out the time, which would make each refresh a change.
+    pub(super) fn with_seen(mut self, record: TrustRecord, mut seen: ObservedTrust) -> Self {
+        seen.at = domain_spec::value::moment::Moment(0);
+        self.seen = Some((record, seen));
+        self
     }
 
     pub(super) fn cluster(&self) -> Option<KnownCluster> {

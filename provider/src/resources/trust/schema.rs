@@ -41,8 +41,8 @@ pub(super) fn schema() -> Schema {
         Attribute::string("owner").computed().keep_prior().describe(
             "A random ID that marks this configuration as the owner of the certificates.",
         ),
-        Attribute::list("steps", Type::String).computed().keep_prior().describe(
-            "What the apply will trust and revoke. The next refresh empties the list.",
+        Attribute::list("steps", Type::String).computed().keep_prior().transient().describe(
+            "What the apply will trust and revoke. The next plan empties the list.",
         ),
     ])
 }

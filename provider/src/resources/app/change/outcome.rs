@@ -68,7 +68,9 @@ fn completed(mut state: Value, app: &App, phase: Phase) -> Value {
     for (name, seen) in addresses.into_iter().chain([("workloads", workloads)]) {
         state.set_attr(name, state::fill_unknown(state.attr(name), &seen));
     }
-    state.set_attr("phase", phase.as_str());
+    if state.attr("phase").is_unknown() {
+        state.set_attr("phase", phase.as_str());
+    }
     state.set_attr("last_error", Value::Null);
     if let Some(entry) = &app.record.entry {
         state.set_attr("revision", entry.revision);

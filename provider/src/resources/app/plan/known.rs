@@ -11,8 +11,9 @@ use tfplugin::Value;
 use super::super::private::Private;
 use super::super::state;
 
-/// Returns the planned `workloads`. Workloads that the apply won't touch keep their values.
-pub(super) fn workloads(spec: &AppSpec, seen: &Private, prior: &Value) -> Value {
+/// Returns the planned `workloads`. Workloads that the apply won't touch keep their values. If the apply `waits`, each
+/// other one runs the declared image afterwards.
+pub(super) fn workloads(spec: &AppSpec, seen: &Private, prior: &Value, waits: bool) -> Value {
     let (observation, hash) = (&seen.observation, spec.hash());
     let element = |place: Place| {
         let before = prior.attr(&place.key());
@@ -29,7 +30,12 @@ pub(super) fn workloads(spec: &AppSpec, seen: &Private, prior: &Value) -> Value 
         let mut planned = if here.peek().is_some() && here.all(stays) {
             before.clone()
         } else {
-            Value::object(state::WORKLOAD_ATTRIBUTES.map(|name| (name, Value::Unknown)))
+            let value = |name| match name {
+                "image" if waits && !spec.keeps_root_disk() => spec.image.reference.as_str().into(),
+                "status" if waits => Status::Running.word().into(),
+                _ => Value::Unknown,
+            };
+            Value::object(state::WORKLOAD_ATTRIBUTES.map(|name| (name, value(name))))
         };
         // Plan an empty address list as unknown: the workload may have received an address since the last apply.
         if planned

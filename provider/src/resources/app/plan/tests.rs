@@ -1,5 +1,6 @@
 //! Tests of which values an app's plan keeps and which it marks as unknown.
 
+mod drift;
 mod known;
 mod losses;
 
@@ -21,7 +22,7 @@ fn config(image: &str, replicas: &str) -> Value {
 }
 
 /// The attributes that an update leaves unknown if the image's digest is known.
-const UNKNOWN_IN_UPDATE: [&str; 4] = ["revision", "phase", "last_error", "workloads"];
+const UNKNOWN_IN_UPDATE: [&str; 2] = ["revision", "workloads"];
 
 /// Returns the spec of `config` with its image resolved to `digest`.
 fn published_spec(config: &Value, digest: &str) -> domain_spec::app::AppSpec {

@@ -18,7 +18,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         name: "an_existing_cluster_is_adopted_as_it_runs",
         proves: "One apply imports the members, pins their addresses and adopts two existing instances, as its plan \
                  shows. It restarts nothing and leaves other instances alone. The next plan is empty, and a new image \
-                 rolls out.",
+                 rolls out. The adopted instances then stay, stopped.",
         group: "adoption",
         needs: &[],
         seconds: 60,
@@ -151,6 +151,8 @@ fn existing_cluster(context: &Context) -> Result<()> {
         .map(|workload| workload.name)
         .collect();
     ensure!(names == ["web-0-g1", "web-1-g1"], "{names:?}");
+    let rescue = observer.instance("web-1")?;
+    ensure!(rescue["status"] == "Stopped", "{rescue}");
     ensure!(
         observer.get("/1.0/instances/pet")? == pet,
         "the unrelated instance was changed"

@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 
-use super::{App, expect_serving};
+use super::{App, exec_in, expect_serving, provider_for};
 use crate::lab::{POOL, VERSION_1, VERSION_2};
 use crate::observer::{APP_KEY, GENERATION_KEY};
 use crate::scenario::{Context, Scenario, Tier};
@@ -36,6 +36,26 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 9,
         tier: Tier::Test,
         run: name_taken,
+    },
+    Scenario {
+        name: "an_edit_in_incus_is_repaired_without_a_loss",
+        proves: "A drift check of an untouched app, stack and job ends with 0. The plan shows an edited variable and a \
+                 detached volume. The apply repairs both, and keeps what the app has written without its volume.",
+        group: "drift",
+        needs: &[],
+        seconds: 25,
+        tier: Tier::Test,
+        run: edited,
+    },
+    Scenario {
+        name: "a_file_that_the_app_edits_outlasts_a_change",
+        proves: "The next generation gets the edited file. The apply refuses new content for it, until \
+                 `start_without` has its path.",
+        group: "drift",
+        needs: &[],
+        seconds: 20,
+        tier: Tier::Test,
+        run: edited_file,
     },
 ];
 
@@ -127,4 +147,100 @@ fn name_taken(context: &Context) -> Result<()> {
     workspace.apply()?.succeeded()?;
     expect_serving(&observer, "taken", 1, VERSION_2)?;
     workspace.destroy()?.succeeded().map(drop)
+}
+
+fn edited(context: &Context) -> Result<()> {
+    let lab = context.single()?;
+    let observer = lab.observer();
+    let workspace = context.workspace_on(&lab, "drift-edited", "validate-edited")?;
+    let app = App {
+        min_healthy_time: "0s",
+        more: r#"
+  stack      = homelab_stack.shop.name
+  workload   = { environment = { TZ = "UTC" } }
+  volumes    = { data = { path = "/data" } }
+  on_destroy = { delete_volumes = true }
+"#
+        .to_owned(),
+        ..App::new("edited", 1, VERSION_1)
+    };
+    let others = r#"
+resource "homelab_stack" "shop" {
+  name = "edited-shop"
+}
+resource "homelab_job" "check" {
+  name = "edited-check"
+  exec = { app = homelab_app.edited.name, command = ["true"] }
+}
+"#;
+    workspace.deploy(&(app.exclusive_hcl() + others))?;
+    workspace
+        .run(&["plan", "-refresh-only", "-detailed-exitcode"])?
+        .succeeded()?;
+
+    observer.set_instance_keys("edited-g0", &json!({ "environment.TZ": "CET" }))?;
+    workspace.expect_changes()?.says("environment.TZ")?;
+    workspace.apply_to_empty_plan()?;
+    exec_in(&observer, "edited-g1", "test $TZ = UTC")?;
+    ensure!(
+        !observer.exists("/1.0/instances/edited-g0")?,
+        "a rescue without a reason"
+    );
+
+    let mut instance = observer.instance("edited-g1")?;
+    let devices = instance["devices"].as_object_mut();
+    devices.and_then(|devices| devices.remove("data"));
+    observer.request_and_wait("PUT", "/1.0/instances/edited-g1", Some(&instance))?;
+    exec_in(
+        &observer,
+        "edited-g1",
+        "mkdir -p /data && echo paid >/data/order",
+    )?;
+    workspace.expect_changes()?.says("device data")?;
+    workspace.apply_to_empty_plan()?;
+    exec_in(&observer, "edited-g2", "grep -q ' /data ' /proc/mounts")?;
+    let order = observer.read_file("edited-g1", "/data/order")?;
+    ensure!(order == "paid\n", "the rescue has {order:?}");
+    observer.delete("edited-g1")?;
+    workspace.destroy_after_empty_plan()
+}
+
+fn edited_file(context: &Context) -> Result<()> {
+    const PATH: &str = "/etc/settings";
+    let lab = context.single()?;
+    let observer = lab.observer();
+    let block = provider_for(&lab, "validate-panel").replace(super::NOT_STRICT, "");
+    let workspace = context.workspace("drift-file")?.with_provider_block(block);
+    let hcl = |level: &str, theme: &str, consent: &str| {
+        let more = format!(
+            r#"
+  workload      = {{ environment = {{ LEVEL = "{level}" }} }}
+  files         = {{ "{PATH}" = {{ content = "{theme}" }} }}
+  root_disk     = {{ keep = false }}
+  start_without = [{consent}]
+"#
+        );
+        let app = App::new("panel", 1, VERSION_1);
+        App {
+            min_healthy_time: "0s",
+            more,
+            ..app
+        }
+        .exclusive_hcl()
+    };
+    let expect = |theme: &str| {
+        let found = observer.read_file(&observer.only_workload("panel")?.name, PATH)?;
+        ensure!(found == theme, "the file has {found:?}, and not {theme:?}");
+        Ok(())
+    };
+    workspace.deploy(&hcl("info", "light", ""))?;
+    exec_in(&observer, "panel-g0", &format!("printf dark >{PATH}"))?;
+    workspace.deploy(&hcl("debug", "light", ""))?;
+    expect("dark")?;
+    workspace.main(&hcl("debug", "blue", ""))?;
+    workspace.apply_fails_with("loses its own edits")?;
+    expect("dark")?;
+    workspace.deploy(&hcl("debug", "blue", &format!("{PATH:?}")))?;
+    expect("blue")?;
+    workspace.destroy_after_empty_plan()
 }

@@ -12,6 +12,7 @@ mod adoption;
 pub(crate) mod agents;
 pub mod arrival;
 mod destroy;
+pub mod edited_files;
 mod follow;
 pub(crate) mod hardware;
 mod moves;

@@ -26,7 +26,9 @@ use domain_fleet::observation::{
 use domain_fleet::root_disk::carrier;
 use domain_fleet::store::rollout_record::RolloutRecord;
 use domain_fleet::volume_scope::VolumeScope;
-use domain_spec::app::{is_volume_name, key};
+use domain_spec::app::device::split_source;
+use domain_spec::app::secret::Secrets;
+use domain_spec::app::{AppSpec, is_volume_name, key};
 use domain_spec::value::size;
 use futures_util::future::{BoxFuture, try_join};
 use incus::instance;
@@ -35,7 +37,7 @@ use incus::storage::volume;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use instances::{Attached, instances};
+use instances::{OwnDevices, instances};
 use volume_list::Volumes;
 
 use crate::cluster::Cluster;
@@ -68,8 +70,8 @@ pub struct Listing {
     pub urls: BTreeMap<String, String>,
     /// The name of the only server, where Incus is not clustered.
     pub standalone: Option<String>,
-    /// The device name and `source` of each attached volume, by instance name.
-    pub attached: Attached,
+    /// The instances' own devices, by instance name. Network cards have no settings here.
+    pub devices: OwnDevices,
     /// Built by the first call of `of_app`.
     pub index: OnceLock<Index>,
 }
@@ -78,7 +80,7 @@ pub struct Listing {
 pub fn list(cluster: &Cluster) -> BoxFuture<'_, Result<Arc<Listing>, Error>> {
     Box::pin(async move {
         let fetch = async {
-            let (began, ((mut seen, nics, attached), mut machines)) = loop {
+            let (began, ((mut seen, nics, devices), mut machines)) = loop {
                 let (began, (first, answered)) = (Instant::now(), oneshot::channel());
                 let machines = async {
                     let machines = members::machines(cluster).await?;
@@ -97,7 +99,7 @@ pub fn list(cluster: &Cluster) -> BoxFuture<'_, Result<Arc<Listing>, Error>> {
             Ok(Listing {
                 latency: began.elapsed(),
                 reports: seen.iter().filter_map(HealthReport::read).collect(),
-                attached,
+                devices,
                 instances: seen,
                 nics,
                 ..machines
@@ -122,10 +124,13 @@ impl Listing {
         let mut observation = index.of_app(app, &self.instances, &self.members, work);
         if observation.disputes.is_empty() {
             let with_volume = |name: &String| {
-                let (device, _) = self.attached.get(name)?.iter().find(|(device, source)| {
-                    work.slots
-                        .keys()
-                        .any(|place| is_volume_name(app, place, device, source))
+                let (device, _) = self.devices.get(name)?.iter().find(|(device, settings)| {
+                    let source = settings.get("pool").and(settings.get("source"));
+                    source.is_some_and(|source| {
+                        let mut places = work.slots.keys();
+                        places
+                            .any(|place| is_volume_name(app, place, device, split_source(source).0))
+                    })
                 })?;
                 Some(Dispute::HasVolume {
                     name: name.clone(),
@@ -160,8 +165,25 @@ impl Listing {
             .iter()
             .filter_map(of_workload)
             .collect();
+        let devices = observation.workloads.iter().filter_map(|workload| {
+            let devices = self.devices.get(&workload.name)?;
+            Some((workload.name.clone(), Arc::clone(devices)))
+        });
+        observation.devices = devices.collect();
         observation.detached = observation::attachment::detached(&observation, &self.instances);
         observation
+    }
+
+    /// Returns the settings of `spec` that somebody has changed in the workloads of `seen`.
+    pub(crate) fn edits(
+        &self,
+        spec: &AppSpec,
+        secrets: Option<&Secrets>,
+        seen: &Observation,
+    ) -> BTreeMap<String, Vec<String>> {
+        let index = self.index.get_or_init(|| Index::new(&self.instances));
+        let configs = index.configs(&spec.name, &self.instances);
+        observation::edits::find(spec, secrets, seen, configs)
     }
 }
 

@@ -6,6 +6,7 @@
 pub mod attachment;
 mod classify;
 mod dispute;
+pub mod edits;
 pub mod heartbeat;
 pub mod index;
 pub mod marks;
@@ -251,6 +252,18 @@ pub struct Observation {
     /// The other workloads that have Incus's delete protection.
     #[serde(skip)]
     pub protected: BTreeSet<String>,
+    /// The workloads that a user has created, and an import has adopted.
+    #[serde(skip)]
+    pub adopted: BTreeSet<String>,
+    /// The workloads' own devices, by instance name. Network cards have no settings here.
+    #[serde(skip)]
+    pub devices: BTreeMap<String, std::sync::Arc<domain_spec::app::device::Devices>>,
+    /// The declared settings that somebody has changed in Incus, by instance name.
+    #[serde(skip)]
+    pub edits: BTreeMap<String, Vec<String>>,
+    /// The stopped instances that keep the root disks of replaced workloads.
+    #[serde(skip)]
+    pub rescues: BTreeSet<String>,
     /// The member from which Incus has evacuated a workload, by workload.
     #[serde(skip)]
     pub evacuated: BTreeMap<String, String>,

@@ -5,6 +5,7 @@
 pub mod address;
 pub mod adoption;
 pub mod compatibility;
+pub mod edited_files;
 pub mod guest;
 pub mod hardware;
 pub mod logs;

@@ -249,26 +249,9 @@ fn stop_on_evacuation(rendered: &mut Rendered, spec: &AppSpec) {
     }
 }
 
-/// Sets the declared environment variables, and the secrets that are neither files nor passwords of shares.
-/// Validation has refused duplicate names.
 fn environment(rendered: &mut Rendered, spec: &AppSpec, secrets: &SecretMap) {
-    for (name, value) in &spec.workload.environment {
+    for (name, value) in spec.variables(secrets) {
         rendered.set_variable(name, value);
-    }
-    let is_file = |name: &str| {
-        spec.files
-            .values()
-            .any(|file| file.source.secret() == Some(name))
-    };
-    let is_password = |name: &str| {
-        spec.shares()
-            .any(|(.., share)| share.password_secret() == Some(name))
-    };
-    for (name, secret) in secrets
-        .iter()
-        .filter(|(name, _)| !is_file(name) && !is_password(name))
-    {
-        rendered.set_variable(name, secret.expose());
     }
 }
 

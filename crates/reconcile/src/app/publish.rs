@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use domain_fleet::facts::Facts;
-use domain_fleet::observation::{Member, index};
+use domain_fleet::observation::{Member, Observation, Workload, index};
 use domain_fleet::store::entry::relocation::Relocations;
 use domain_fleet::store::entry::{self, ResumeInfo};
 use domain_fleet::unit::Unit;
@@ -63,6 +63,8 @@ struct Prepared {
     resolved: ResolvedSecrets,
     revision: u64,
     relocations: Relocations,
+    /// The workloads that somebody has edited in Incus.
+    edited: Vec<Workload>,
     /// Whether the agent runs the rollout.
     is_for_agent: bool,
     on_loss: OnLoss,
@@ -285,7 +287,14 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
     let on_loss = retry_transient(|| lifecycle::on_loss(cluster, fleet, &spec.name)).await?;
     let is_for_agent =
         !wanted.waits && can_leave_to_agent(cluster, &snapshot, &spec) && on_loss == OnLoss::Refuse;
+    let Observation {
+        workloads: mut edited,
+        edits,
+        ..
+    } = snapshot.app(&spec.name);
+    edited.retain(|workload| edits.contains_key(&workload.name));
     Ok(Prepared {
+        edited,
         is_for_agent,
         on_loss,
         relocations,

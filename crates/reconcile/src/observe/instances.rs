@@ -1,10 +1,11 @@
 //! Lists instances. There can be thousands, so the parser keeps only the fields that `domain` needs.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use domain_fleet::observation::{ListedInstance, Nics, Power, is_relevant_key};
 use domain_fleet::root_disk::carrier::is_carrier;
-use domain_spec::app::device::split_source;
+use domain_spec::app::device::Devices;
 use domain_spec::app::key;
 use domain_spec::app::keys::{PROTECTION, SHUTDOWN_TIMEOUT};
 use domain_spec::app::oci::Container;
@@ -16,30 +17,28 @@ use crate::cluster::Cluster;
 use crate::context::clock;
 use crate::error::Error;
 
-/// The device name and `source` of each attached volume, by instance name.
-pub(super) type Attached = BTreeMap<String, Vec<(String, String)>>;
+/// The instances' own devices, by instance name.
+pub(super) type OwnDevices = BTreeMap<String, Arc<Devices>>;
 
 #[derive(Deserialize)]
 #[serde(from = "Instance")]
 struct Listed {
     seen: ListedInstance,
     nics: Nics,
-    volumes: Vec<(String, String)>,
+    devices: Option<Devices>,
 }
 
 impl From<Instance> for Listed {
-    fn from(instance: Instance) -> Self {
-        let devices = instance.devices.iter().flatten();
-        let volumes = devices.filter_map(|(name, device)| {
-            Some((
-                name.clone(),
-                split_source(device.get("pool").and(device.get("source"))?)
-                    .0
-                    .to_owned(),
-            ))
-        });
+    fn from(mut instance: Instance) -> Self {
+        let mut devices = instance.devices.take();
+        // `nics` has what is needed of network cards.
+        for device in devices.iter_mut().flat_map(Devices::values_mut) {
+            if device.get("type").is_some_and(|kind| kind == "nic") {
+                device.clear();
+            }
+        }
         Self {
-            volumes: volumes.collect(),
+            devices,
             nics: nics(&instance),
             seen: seen(instance),
         }
@@ -48,15 +47,15 @@ impl From<Instance> for Listed {
 
 pub(super) async fn instances(
     cluster: &Cluster,
-) -> Result<(Vec<ListedInstance>, BTreeMap<String, Nics>, Attached), Error> {
+) -> Result<(Vec<ListedInstance>, BTreeMap<String, Nics>, OwnDevices), Error> {
     let listed: Vec<Listed> = cluster
         .client
         .send(instance::list_as(&cluster.project))
         .await?;
-    let (mut seen, mut nics, mut attached) = (
+    let (mut seen, mut nics, mut devices) = (
         Vec::with_capacity(listed.len()),
         BTreeMap::new(),
-        Attached::new(),
+        OwnDevices::new(),
     );
     for one in listed {
         cluster.reads.root_disks.note_instance(&one.seen);
@@ -64,13 +63,13 @@ pub(super) async fn instances(
         if is_carrier(&one.seen.name) {
             continue;
         }
-        if !one.volumes.is_empty() {
-            attached.insert(one.seen.name.clone(), one.volumes);
+        if let Some(own) = one.devices.filter(|_| one.seen.config.is_some()) {
+            devices.insert(one.seen.name.clone(), Arc::new(own));
         }
         nics.insert(one.seen.name.clone(), one.nics);
         seen.push(one.seen);
     }
-    Ok((seen, nics, attached))
+    Ok((seen, nics, devices))
 }
 
 /// Reads the instances whose names are `wanted`, one by one.

@@ -275,6 +275,9 @@ impl Snapshot {
         let spec = record.and_then(|record| record.entry.as_ref()?.spec.as_ref());
         seen.is_misrouted =
             spec.is_some_and(|spec| routes::need_repair(&Inputs::new(spec, &seen, work, self.at)));
+        if let Some((spec, record)) = spec.zip(record) {
+            seen.edits = self.listing.edits(spec, record.secrets_of(spec), &seen);
+        }
         seen
     }
 

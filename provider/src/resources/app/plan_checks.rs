@@ -91,7 +91,12 @@ pub(super) async fn check(
             LookupResult::Digest(_) | LookupResult::Skipped => None,
         }
     };
+    let of_files = async {
+        let left = super::refusals::overwritten_files(&cluster, spec, before.as_ref()?, config);
+        Some(announced(Box::pin(left).await.ok()?))
+    };
     let checks = tokio::join!(
+        timeout(TIME_LIMIT, of_files),
         timeout(TIME_LIMIT, of_tag),
         timeout(TIME_LIMIT, features(&cluster, spec)),
         timeout(TIME_LIMIT, project(&cluster, spec)),
@@ -101,7 +106,7 @@ pub(super) async fn check(
             Box::pin(expiry(session, &cluster, spec, before.as_ref()))
         ),
     );
-    let finished = <[_; 5]>::from(checks)
+    let finished = <[_; 6]>::from(checks)
         .into_iter()
         .filter_map(|check| check.ok()?);
     let home = match before {

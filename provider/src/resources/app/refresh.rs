@@ -179,6 +179,10 @@ impl App {
             .set_attr("last_error", last_error.unwrap_or_else(|| reason.into()));
         read.diagnostics
             .extend(diagnose::unhealthy(name, &unhealthy));
+        let edits = observation.edit_findings();
+        read.diagnostics
+            .extend(edits.map(|one| Diagnostic::warning(one.summary).detail(one.help)));
+        let observation = observation.with_edits_marked();
         // Warn if this provider can't parse the stored spec. The plan then uses the old state, and an apply fails.
         if let Err(refusal @ Refusal::Unreadable { .. }) =
             record.admission_state(name).check(&cluster.project)

@@ -1,10 +1,12 @@
 //! Finds what strict mode refuses in a change of an app. The plan and the apply both ask here.
 
 use domain_fleet::unit::Unit;
-use domain_spec::app::AppSpec;
+use domain_spec::app::{AppSpec, File};
 use domain_workloads::preflight::changed_mounts::{self, LeftBehind};
 use domain_workloads::preflight::image_volumes::Loss;
-use reconcile::app::preflight;
+use reconcile::app::{edited_files, preflight};
+use reconcile::cluster::Cluster;
+use reconcile::error::Error;
 use tfplugin::{Diagnostic, Diagnostics, Plan, Value};
 
 use super::data_checks::layout;
@@ -48,6 +50,10 @@ pub(super) async fn of_apply(
             config,
             changed_mounts::new_paths(&spec, before),
         ));
+        match Box::pin(overwritten_files(&cluster, &spec, before, config)).await {
+            Ok(left) => found.extend(of_mounts(session, config, left)),
+            Err(error) => found.push(crate::diagnose::cluster(&error)),
+        }
     }
     let is_repair = digest == prior.attr("image_digest")
         && before
@@ -72,6 +78,29 @@ pub(super) async fn of_apply(
         }
     }
     found
+}
+
+/// Returns the files that both the app and the configuration have changed, except those of `start_without`.
+pub(super) async fn overwritten_files(
+    cluster: &Cluster,
+    spec: &AppSpec,
+    before: &AppSpec,
+    config: &Value,
+) -> Result<Vec<LeftBehind>, Error> {
+    let has_new_secrets = spec.secrets != before.secrets;
+    let may_change = |(path, old): (&String, &File)| {
+        let new = spec.files.get(path).map(|file| &file.source);
+        !consent::is_given(config, path)
+            && (new != Some(&old.source) || has_new_secrets && old.source.secret().is_some())
+    };
+    if spec.name != before.name || !before.files.iter().any(may_change) {
+        return Ok(Vec::new());
+    }
+    let secrets = has_new_secrets.then(|| super::model::secrets(config));
+    let mut paths = edited_files::overwritten(cluster, spec, secrets.as_ref()).await?;
+    paths.retain(|path| !consent::is_given(config, path));
+    let left = |path| changed_mounts::edited_file(&spec.name, path);
+    Ok(paths.into_iter().map(left).collect())
 }
 
 /// Leaves out the losses that an apply refuses in any mode.

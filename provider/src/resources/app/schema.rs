@@ -61,7 +61,7 @@ fn inputs() -> Vec<Attribute> {
         type_specific::live_migration(),
         type_specific::wait(),
         crate::strict::consent::attribute(
-            "An entry is the path of a VOLUME of the image, or the name in Incus of a volume that is lost, renamed, removed or mounted elsewhere, such as `db-data`.",
+            "An entry is the path of a VOLUME of the image or of a file that the app has edited, or the name in Incus of a volume that is lost, renamed, removed or mounted elsewhere, such as `db-data`.",
         ),
         Attribute::single("on_destroy", [Attribute::bool("delete_volumes").optional().describe(
             "Whether a destroy deletes the app's volumes and its kept root disk. By default they are kept, and a new app with the same name \

@@ -36,7 +36,7 @@ fn a_writable_config_folder_keeps_its_files_and_what_the_app_adds() {
 fn a_secret_or_a_read_only_file_is_never_written_into_a_volume() {
     mounted("./config:/config", &["config/passwd"])
         .lacks("write_once")
-        .reports(Severity::Warning, 4, "Each upgrade resets /config/passwd");
+        .reports(Severity::Warning, 4, "/config/passwd is in no volume");
     mounted("./config:/config:ro", &["config/a.conf"])
         .has("/config/a.conf")
         .lacks("write_once");

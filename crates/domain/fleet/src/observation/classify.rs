@@ -33,6 +33,14 @@ pub(super) fn of_app(
     // A failover has replaced these workloads. They count only once their member answers, to be deleted.
     recorded.retain(|name, _| !work.abandoned.contains(*name));
     for instance in seen {
+        if instance
+            .config
+            .as_ref()
+            .and_then(|config| config.get(key::RESCUE_OF))
+            .is_some_and(|of| of == app)
+        {
+            observation.rescues.insert(instance.name.clone());
+        }
         match workload(app, instance, members, &recorded) {
             InstanceOwner::Ours(mut workload) => {
                 // A freeze for a snapshot must move no address and fail no check.
@@ -153,7 +161,9 @@ pub(super) fn of_app(
     observation
         .workloads
         .sort_by(|one, other| (&one.place, one.generation).cmp(&(&other.place, other.generation)));
-    separate_copies(app, &mut observation, work, &adopted(seen));
+    let adopted = adopted(seen);
+    separate_copies(app, &mut observation, work, &adopted);
+    observation.adopted = adopted.into_iter().map(str::to_owned).collect();
     observation
 }
 

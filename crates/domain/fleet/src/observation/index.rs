@@ -45,7 +45,8 @@ impl Index {
                 .name
                 .match_indices('-')
                 .map(|(end, _)| &instance.name[..end]);
-            for app in by_name.chain(config.get(key::APP).map(String::as_str)) {
+            let by_key = config.get(key::APP).or(config.get(key::RESCUE_OF));
+            for app in by_name.chain(by_key.map(String::as_str)) {
                 let positions = by_app.entry(app).or_default();
                 if positions.last() != Some(&position) {
                     positions.push(position);
@@ -58,6 +59,17 @@ impl Index {
             load: owned(load),
             units: Arc::new(units),
         }
+    }
+
+    /// Returns the name and the config of each instance that may be a workload of `app`.
+    pub fn configs<'a>(
+        &'a self,
+        app: &str,
+        seen: &'a [ListedInstance],
+    ) -> impl Iterator<Item = (&'a String, &'a Config)> {
+        let positions = self.by_app.get(app).into_iter().flatten();
+        let near = positions.filter_map(|position| seen.get(*position));
+        near.filter_map(|one| Some((&one.name, one.config.as_ref()?)))
     }
 
     /// Returns the observation of `app`. `seen` must be the same list that was passed to [`Index::new`].

@@ -31,3 +31,5 @@ pub const PROJECT: &str = "user.homelab-ops.project";
 pub const RELEASED: &str = "user.homelab-ops.released";
 /// The name that an instance had when an app adopted it. A copy of the instance has this key but another name.
 pub const ADOPTED: &str = "user.homelab-ops.adopted";
+/// On a stopped instance that keeps the root disk of a replaced workload: the name of that workload's app.
+pub const RESCUE_OF: &str = "user.homelab-ops.rescue-of";

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
 
+use crate::app::AppSpec;
 use crate::app::place::Place;
 
 pub use redact::redact;
@@ -114,6 +115,27 @@ impl Secrets {
     /// Returns only the per-machine secrets of the workload at `place`.
     pub fn of_machine(&self, place: &Place) -> Option<&SecretMap> {
         self.machines.get(place.machine()?)
+    }
+}
+
+impl AppSpec {
+    /// Returns the declared environment variables, and the secrets that are neither files nor passwords of shares.
+    /// Validation has refused duplicate names.
+    pub fn variables<'a>(
+        &'a self,
+        secrets: &'a SecretMap,
+    ) -> impl Iterator<Item = (&'a String, &'a str)> {
+        let is_variable = move |name: &str| {
+            let mut files = self.files.values();
+            let mut shares = self.shares();
+            !files.any(|file| file.source.secret() == Some(name))
+                && !shares.any(|(.., share)| share.password_secret() == Some(name))
+        };
+        let secrets = secrets.iter().filter(move |(name, _)| is_variable(name));
+        let declared = self.workload.environment.iter();
+        declared
+            .map(|(name, value)| (name, value.as_str()))
+            .chain(secrets.map(|(name, secret)| (name, secret.expose())))
     }
 }
 

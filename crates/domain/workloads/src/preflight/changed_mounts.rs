@@ -12,7 +12,7 @@ use super::image_volumes::unkept;
 /// Data that an app has now, and won't find after a change.
 #[derive(Debug, PartialEq, Eq)]
 pub struct LeftBehind {
-    /// The path of a VOLUME, or the name of a volume in Incus.
+    /// The path of a VOLUME or of a file, or the name of a volume in Incus.
     pub data: String,
     pub issue: Issue,
 }
@@ -91,6 +91,20 @@ fn new_subpaths(spec: &AppSpec, before: &AppSpec) -> impl Iterator<Item = LeftBe
             )
         })
     })
+}
+
+/// Describes a declared file that the app has edited, and whose declaration changes too.
+pub fn edited_file(app: &str, path: String) -> LeftBehind {
+    let quoted = shlex::try_quote(&path).unwrap_or_default();
+    let issue = Issue::new(
+        attribute("files"),
+        format!("App {app} loses its own edits of {path:?}"),
+        format!(
+            "The app has edited this file, and you have changed or removed its declaration. \
+             `homelabctl exec {app} -- cat {quoted}` shows the app's version. Take what you need into your content."
+        ),
+    );
+    LeftBehind { data: path, issue }
 }
 
 /// Warns about each change of a file that `write_once` keeps from the app.

@@ -67,7 +67,7 @@ pub(crate) fn hidden_files<'a>(spec: &'a AppSpec, target: &Target) -> BTreeSet<&
 }
 
 /// Returns where the root disk stores each declared file, in their order.
-fn stored_paths(spec: &AppSpec, target: &Target) -> Vec<String> {
+pub(crate) fn stored_paths(spec: &AppSpec, target: &Target) -> Vec<String> {
     let hidden = hidden_files(spec, target);
     let files = spec.files.iter().enumerate();
     files

@@ -90,6 +90,16 @@ impl Machine {
         }
     }
 
+    /// Returns the settings with which a replaced workload of `app` keeps only its disk, for a person to look at.
+    pub fn rescue(&self, app: &str) -> Settings {
+        let mut new = self.carrier();
+        new.config
+            .retain(|key, _| key != IDENTITY && !key.starts_with("raw."));
+        new.config.insert(key::RESCUE_OF.to_owned(), app.to_owned());
+        new.description = format!("The root disk of a replaced workload of app {app}.");
+        new
+    }
+
     /// Like [`carrier`](Self::carrier), for a copy in `pool`. A copy inherits each setting that its request doesn't name.
     pub fn carrier_of_copy(&self, pool: &str) -> Settings {
         let mut new = self.carrier();

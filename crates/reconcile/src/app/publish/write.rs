@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
+use domain_fleet::observation::{Workload, edits};
 use domain_fleet::store::entry::stopped::Stopped;
 use domain_fleet::store::entry::{Entry, Executor, Kind, ResumeInfo};
 use domain_fleet::unit::Unit;
-use domain_spec::app::AppSpec;
 use domain_spec::app::secret::{self, ResolvedSecrets, Secrets};
+use domain_spec::app::{AppSpec, key};
 use domain_spec::logs::LogMode;
+use incus::instance;
 
 use super::{Prepared, predecessor, resume_info};
 use crate::app::{ApplyRequest, Published, preflight};
@@ -37,6 +39,7 @@ pub(super) async fn write(
         bridge,
         relocations,
         on_loss,
+        edited,
     } = prepared;
     if let Some((config, members)) = bridge {
         let created =
@@ -106,6 +109,12 @@ pub(super) async fn write(
     .await?;
     store::publish(cluster, &spec.name, &entry).await?;
     lifecycle::after_publish(context, &unit, &spec.protection, &fleet).await;
+    for workload in &edited {
+        // If this fails, the next plan shows the edit again.
+        if let Err(error) = retry_transient(|| mark_outdated(cluster, workload)).await {
+            tracing::warn!("{}", error.describe());
+        }
+    }
     // Delete expired tombstones of other apps, and secrets that no revision refers to. If this fails, the next write
     // retries.
     let _ = store::sweep(cluster, &fleet, (Kind::App, &spec.name), clock::now()).await;
@@ -135,6 +144,22 @@ pub(super) async fn write(
             on_loss,
         },
     ))
+}
+
+/// Makes the rollout replace an edited workload.
+async fn mark_outdated(cluster: &Cluster, workload: &Workload) -> Result<(), Error> {
+    let hashes = [
+        (key::SPEC, &workload.spec),
+        (key::UNSIZED_SPEC, &workload.unsized_spec),
+    ];
+    let keys = hashes.map(|(key, hash)| (key.to_owned(), edits::marked(hash)));
+    let request = instance::patch_config(
+        &cluster.project,
+        &workload.name,
+        &keys.into(),
+        &workload.description,
+    );
+    Ok(cluster.client.send(request).await?)
 }
 
 /// Stores the secrets if they are new. Returns the number under which they are stored, and their values.

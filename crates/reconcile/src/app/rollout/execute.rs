@@ -11,14 +11,16 @@ mod root_disk;
 mod shares;
 pub(crate) mod unguarded;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use domain_fleet::observation::Observation;
 use domain_fleet::observation::network::Nic;
 use domain_fleet::root_disk::carrier::is_root_disk;
 use domain_fleet::store::private_network::Lease;
 use domain_protection::lost::{self, OnLoss};
 use domain_spec::app::device::address::split_addresses;
 use domain_spec::app::place::Place;
+use domain_spec::app::secret::Secrets;
 use domain_spec::app::{AppSpec, AppType, Strategy, Volume, key};
 use domain_workloads::address::migration::is_followed;
 use domain_workloads::render::{Cards, Files, RenderContext, render};
@@ -34,6 +36,7 @@ use crate::cluster::Cluster;
 use crate::context::clock;
 use crate::context::fence::Fence;
 use crate::error::Error;
+use crate::root_disk::machine;
 use crate::{agent, logs, networking, service, stack, store};
 
 pub(crate) use files::write as write_files;
@@ -50,6 +53,12 @@ pub(crate) struct Template<'a> {
     pub(crate) spec: &'a AppSpec,
     /// The last spec whose rollout has succeeded.
     pub(crate) last_good: Option<&'a AppSpec>,
+    /// The secrets of `last_good`.
+    pub(crate) last_secrets: Option<&'a Secrets>,
+    /// What the steps were decided on.
+    pub(crate) observation: &'a Observation,
+    /// The workloads that stay as stopped instances, and are not deleted.
+    pub(crate) to_rescue: BTreeSet<String>,
     /// The fingerprint of the image for new workloads.
     pub(crate) fingerprint: &'a str,
     /// Maps a member to the image that replaces `fingerprint` there, because its CPU architecture differs.
@@ -88,6 +97,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
             }
             // If the workload was created stopped, write its files and then start it.
             if !starts {
+                let files = Box::pin(files::with_edits(template, place, name, files)).await?;
                 provision(fence, template.spec, template.render, name, &files).await?;
                 if !template.is_stopped {
                     template.start(name, volumes).await?;
@@ -180,6 +190,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
                 root_disk::delete_undeclared_files(template, name).await?;
                 let (_, files) =
                     template.post(place, *generation, name, &[], None, Cards::default());
+                let files = Box::pin(files::with_edits(template, place, name, files)).await?;
                 provision(fence, template.spec, template.render, name, &files).await?;
             }
             template.start(name, volumes).await?;
@@ -218,6 +229,12 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
         Step::ReadExitCode { name } => {
             let code = logs::lxc::exit_code(fence.cluster(), name).await?;
             return Ok(code.map_or(StepOutput::None, StepOutput::Exited));
+        }
+        Step::Delete { name, grace, .. } if template.to_rescue.contains(name) => {
+            let stopped = Box::pin(stop(fence, name, *grace)).await?;
+            let app = &template.spec.name;
+            Box::pin(machine::update(fence, name, |machine| machine.rescue(app))).await?;
+            return Ok(stopped);
         }
         Step::Delete { name, grace, .. } => {
             return delete(fence, name, *grace).await;

@@ -145,6 +145,8 @@ pub(super) fn report(
             none if none.is_empty() => problems.extend(health::problems(spec, seen, is_kept)),
             cut_off => problems.extend(cut_off),
         }
+        problems.extend(seen.edit_findings());
+        report.notes.extend(seen.rescue_findings());
         report
             .notes
             .extend(health::notes(seen, &record.work, view.now));

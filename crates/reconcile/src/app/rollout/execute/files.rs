@@ -2,11 +2,15 @@
 
 use bytes::Bytes;
 use domain_spec::app::file::{MAX_FILE_BYTES, original_path};
+use domain_spec::app::place::Place;
 use domain_spec::app::{AppSpec, Owner};
+use domain_workloads::edited_files::{editable, editors};
 use domain_workloads::render::Files;
 use incus::file::{self, Content, File};
 use incus::instance;
 
+use super::Template;
+use crate::app::edited_files;
 use crate::context::fence::Fence;
 use crate::error::Error;
 
@@ -31,6 +35,42 @@ pub(crate) async fn write(fence: &Fence<'_>, name: &str, files: &Files) -> Resul
         put(fence, name, &one.path, content, one.owner, one.mode).await?;
     }
     Ok(())
+}
+
+/// Gives the new workload `name` each file as its predecessor has edited it, unless the declared content has changed.
+pub(super) async fn with_edits(
+    template: &Template<'_>,
+    place: &Place,
+    name: &str,
+    mut files: Files,
+) -> Result<Files, Error> {
+    let Some(before) = template.last_good.filter(|spec| !spec.files.is_empty()) else {
+        return Ok(files);
+    };
+    let Some(predecessor) = editors(before, template.observation)
+        .find(|workload| workload.place == *place && workload.name != name)
+    else {
+        return Ok(files);
+    };
+    let old = template.last_secrets.map(|all| all.for_place(place));
+    let (old, new) = (
+        old.unwrap_or_default(),
+        template.render.secrets.for_place(place),
+    );
+    for edited in editable(
+        (before, &old),
+        (template.spec, &new),
+        &template.render.target,
+    ) {
+        let mut rendered = files.0.iter_mut();
+        if let Some(file) = rendered.find(|file| Some(file.path.as_str()) == edited.carried_to())
+            && let Some(content) =
+                edited_files::read(template.fence.cluster(), &predecessor.name, &edited).await?
+        {
+            file.content = content;
+        }
+    }
+    Ok(files)
 }
 
 /// Keeps the image's version of each file with `write_once`. A new volume gets that version, and the hook must not take

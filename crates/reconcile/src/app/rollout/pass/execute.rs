@@ -1,8 +1,8 @@
 //! The fourth stage of a pass: executes the steps. The steps of one place run in order, and places run concurrently.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use domain_fleet::observation::Observation;
+use domain_fleet::observation::{Observation, edits};
 use domain_spec::app::place::Place;
 use domain_workloads::rollout::step::{Step, StepOutput};
 use domain_workloads::rollout::step_results::TooManyFailures;
@@ -84,10 +84,21 @@ impl Passes<'_, '_> {
             Goal::Declared(target) => &target.create,
             Goal::Removed(_) => &CreateInputs::default(),
         };
+        let last_good = rollout.found.last_good();
+        let to_rescue = match self.goal {
+            Goal::Declared(_) => {
+                let specs = Vec::from_iter(last_good.into_iter().chain([rollout.spec]));
+                edits::to_rescue(&specs, observation)
+            }
+            Goal::Removed(_) => BTreeSet::new(),
+        };
         let template = &Template {
             fence: rollout.fence(),
             spec: rollout.spec,
-            last_good: rollout.found.last_good(),
+            last_good,
+            last_secrets: last_good.and_then(|spec| rollout.found.secrets_of(spec)),
+            observation,
+            to_rescue,
             fingerprint: &create.fingerprint,
             member_fingerprints: &create.member_fingerprints,
             render: &create.render,

@@ -365,6 +365,7 @@ impl AppSpec {
         (spec.image.digest, spec.secrets_revision) = (None, None);
         (spec.image.config, spec.image.process_model) = Default::default();
         spec.image.passes_home = false;
+        spec.health = spec.health.declared();
         spec.adopts.clear();
         (spec.has_own_bridge, spec.is_isolated) = (false, false);
         spec.protection.clear_resolved();

@@ -259,6 +259,15 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
     let choice = home::earlier_choice(live_spec(fleet, &spec.name), &workloads, wanted.is_new);
     spec.image.config = image_config(cluster, &spec, &before, choice).await?;
     spec.image.passes_home = home::choose(&spec.image, choice);
+    let has_check = !wanted.declaration["health"]["check"].is_null();
+    spec.imply_check(has_check, predecessor.map(|published| published.spec));
+    if spec.health.is_implied {
+        let settings = [("health.check", "0.5.0")].into();
+        Box::pin(agents::wait_for_settings(
+            cluster, &unit, &settings, &snapshot,
+        ))
+        .await?;
+    }
     let mut issues = retry_transient(|| {
         preflight::check(cluster, &spec, Noun::App, &before.work, &facts, listing)
     })

@@ -181,6 +181,7 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>, is_isolated: Option<b
         && private.as_ref().is_none_or(|seen| {
             nothing_to_do(&spec, seen)
                 && !seen.lacks_secrets(&spec, plan.config)
+                && !seen.has_declined_check(plan.config)
                 && seen.agent_settings == super::model::agent_settings(plan.config)
         })
     {

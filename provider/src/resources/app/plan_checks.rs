@@ -63,11 +63,6 @@ pub(super) async fn check(
     let of_image = async {
         let spec = with_image_config(session, &cluster, spec, digest).await?;
         let mut found = diagnose::issues(spec.check_image_healthcheck().as_slice());
-        if config.attr("health").attr("check").is_null() {
-            found.extend(diagnose::warnings(
-                process::unused_healthcheck(&spec).as_slice(),
-            ));
-        }
         found.extend(
             volumes(session, &cluster, &spec, config)
                 .await

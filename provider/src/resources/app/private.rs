@@ -179,6 +179,14 @@ impl Private {
             && stored.is_some_and(|stored| machines.any(|machine| !stored.contains(machine)))
     }
 
+    /// Whether the app has the HEALTHCHECK of its image, although `config` now declares a check.
+    pub(super) fn has_declined_check(&self, config: &Value) -> bool {
+        self.spec
+            .as_ref()
+            .is_some_and(|spec| spec.health.is_implied)
+            && !config.attr("health").attr("check").is_null()
+    }
+
     /// Whether both give the same plans for an app that is at rest. OpenTofu reports any other bytes as drift.
     pub(super) fn plans_like(&self, other: &Self) -> bool {
         let [own, other] = [self, other].map(|one| one.clone().without_times().write());

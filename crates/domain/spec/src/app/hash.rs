@@ -167,11 +167,12 @@ fn hashed_health(health: &Health) -> Health {
         on_failure: _,
         // A router can give the same workload another address.
         address: _,
-    } = health;
+        is_implied: _,
+    } = health.declared();
     Health {
-        check: check.clone(),
-        min_healthy_time: *min_healthy_time,
-        healthy_deadline: *healthy_deadline,
+        check,
+        min_healthy_time,
+        healthy_deadline,
         ..Health::default()
     }
 }

@@ -42,6 +42,9 @@ pub struct Health {
     /// Where an HTTP or TCP check connects, instead of the address that Incus lists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub address: Option<Ipv4Addr>,
+    /// Whether the user has declared no check, and the provider has chosen the HEALTHCHECK of the image.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub is_implied: bool,
 }
 
 impl Default for Health {
@@ -53,11 +56,22 @@ impl Default for Health {
             interval: None,
             on_failure: OnFailure::Report,
             address: None,
+            is_implied: false,
         }
     }
 }
 
 impl Health {
+    /// Returns the settings as the user has declared them.
+    #[must_use]
+    pub fn declared(&self) -> Self {
+        let mut health = self.clone();
+        if core::mem::take(&mut health.is_implied) {
+            health.check = Check::Running {};
+        }
+        health
+    }
+
     /// Returns the time between two checks after the rollout. Checks that go through Incus cost more, and run less often.
     pub fn check_interval(&self) -> Duration {
         let default = match self.check {

@@ -85,14 +85,3 @@ pub fn of_project(spec: &AppSpec, facts: &Facts) -> Option<Issue> {
         )
     })
 }
-
-/// Warns that an app without a declared check ignores the HEALTHCHECK of its image.
-pub fn unused_healthcheck(spec: &AppSpec) -> Option<Issue> {
-    spec.image.config.as_ref()?.healthcheck.as_ref()?;
-    Some(Issue::new(
-        attribute("image"),
-        format!("App {} doesn't use the HEALTHCHECK of its image", spec.name),
-        "The app counts as healthy while its program runs. To use the image's check, set \
-         `health = { check = { image = {} } }`. To do without it, set `health = { check = { running = {} } }`.",
-    ))
-}

@@ -67,6 +67,7 @@ pub fn read(
     let address = check_address::read(&health.address, check.as_ref(), issues);
     Some(Health {
         address: address?,
+        is_implied: false,
         interval: interval?,
         on_failure: on_failure?,
         check: check?,

@@ -17,6 +17,22 @@ pub struct ExecOptions {
 }
 
 impl AppSpec {
+    /// Gives an app without a declared check the HEALTHCHECK of its image, as Docker does. Workloads that an earlier
+    /// release has started never had to pass it, so it begins with their next generation.
+    pub fn imply_check(&mut self, has_declared_check: bool, before: Option<&AppSpec>) {
+        self.health = self.health.declared();
+        let config = self.image.config.as_ref();
+        if !has_declared_check
+            && self.health.check == (Check::Running {})
+            && config.is_some_and(|config| config.healthcheck.is_some())
+            && before.is_none_or(|before| {
+                before.health.is_implied || before.unsized_hash() != self.unsized_hash()
+            })
+        {
+            (self.health.check, self.health.is_implied) = (Check::Image {}, true);
+        }
+    }
+
     /// Returns the check to run. It is [`Check::Image`] only if the image has no HEALTHCHECK.
     pub fn effective_check(&self) -> Check {
         let of_image = self
@@ -49,7 +65,7 @@ impl AppSpec {
 
     /// Refuses `health.check.image` if the image has no HEALTHCHECK.
     pub fn check_image_healthcheck(&self) -> Option<Issue> {
-        (self.effective_check() == Check::Image {}).then(|| {
+        (self.effective_check() == Check::Image {} && !self.health.is_implied).then(|| {
             Issue::new(
                 ["health", "check", "image"].map(Step::Attribute),
                 format!("The image {} has no HEALTHCHECK", self.image.reference.as_str()),

@@ -197,6 +197,29 @@ fn only_a_new_generation_changes_the_model_and_the_plan_says_so() {
 }
 
 #[test]
+fn an_app_without_a_check_gets_that_of_its_image_with_its_next_generation() {
+    let mut declared = app("redis", ProcessModel::Docker);
+    declared.image.config = Some(ImageConfig {
+        healthcheck: Healthcheck::new(&words("CMD ping"), &[], Default::default()),
+        ..ImageConfig::default()
+    });
+    let published = |has_check, before| {
+        let mut spec = declared.clone();
+        spec.imply_check(has_check, before);
+        assert!(spec.hash() == declared.hash() && spec.declares_same(&declared));
+        spec
+    };
+    let new = published(false, None);
+    assert_eq!(new.health.check, Check::Image {});
+    assert_eq!(published(false, Some(&new)), new);
+    assert_eq!(published(true, Some(&new)), declared);
+    assert_eq!(published(false, Some(&declared)), declared);
+    let mut older = declared.clone();
+    older.image.digest = Some("older".to_owned());
+    assert_eq!(published(false, Some(&older)), new);
+}
+
+#[test]
 fn the_check_of_the_image_runs_as_its_user_and_must_exist() {
     let container = Container::of(&config([("oci.entrypoint", "x"), ("oci.uid", "7")]), "");
     let mut spec = app("redis", ProcessModel::Docker);

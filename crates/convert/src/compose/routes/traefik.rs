@@ -132,7 +132,7 @@ pub(super) fn routes(labels: &[Pair], context: &mut Context<'_>) -> Vec<Route> {
             .into_iter()
             .find_map(|(applies, what)| applies.then_some((Protection::Closed, what)))
             .or(is_entry_point_guarded.then_some((
-                Protection::LanOnly,
+                Protection::Closed,
                 "middlewares on Traefik's entry point, such as a login",
             )))
             .or(has_other("middlewares", is_harmless)

@@ -70,7 +70,7 @@ fn a_login_on_a_router_keeps_the_site_closed() {
 }
 
 #[test]
-fn a_login_on_the_entry_point_of_a_failed_project_keeps_sites_in_the_lan() {
+fn a_login_on_the_entry_point_of_a_failed_project_closes_the_sites() {
     for setting in [
         "command: [--entryPoints.websecure.http.middlewares=authelia@docker]",
         "environment: {TRAEFIK_ENTRYPOINTS_WEB_HTTP_MIDDLEWARES: sso}",
@@ -80,7 +80,8 @@ fn a_login_on_the_entry_point_of_a_failed_project_keeps_sites_in_the_lan() {
             ("a/compose.yaml", &routed("a.example.org", "")),
             ("t/compose.yaml", &traefik),
         ])
-        .has(LAN_ONLY)
+        .has("access = null")
+        .lacks(LAN_ONLY)
         .lacks("proxy_sites")
         .reports(Severity::Warning, 6, "entry point");
     }

@@ -111,7 +111,7 @@ variable "encrypt_to" {
 }
 
 variable "applications" {
-  description = "The applications that IncusOS installs at its first start; `[\"incus\"]` if unset. Choose `[\"incus-lts-7.0\"]` for a new cluster."
+  description = "The applications that IncusOS installs at its first start; `[\"incus-lts-7.0\"]` for a new machine if unset."
   type        = list(string)
   default     = null
 }

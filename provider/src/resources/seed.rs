@@ -66,7 +66,8 @@ impl Resource for Seed {
 
     /// Returns a state even if writing the file fails, so that the generated keys are kept.
     async fn create(&self, request: CreateRequest, _call: &Call) -> Applied {
-        self.render(&request.config, request.planned, MachineKeys::default())
+        let config = model::with_defaults(&request.config, &Value::Null);
+        self.render(&config, request.planned, MachineKeys::default())
     }
 
     /// Checks whether the output file still exists with the content that was written. Nothing else can drift.
@@ -84,7 +85,8 @@ impl Resource for Seed {
     }
 
     async fn update(&self, request: UpdateRequest, _call: &Call) -> Applied {
-        let (config, prior) = (request.config, request.prior);
+        let config = model::with_defaults(&request.config, &request.prior);
+        let prior = request.prior;
         let mut applied = match MachineKeys::kept(&prior, &config) {
             Ok(kept) => self.render(&config, request.planned, kept),
             Err(diagnostic) => Applied::failed(prior.clone(), diagnostic),

@@ -10,6 +10,20 @@ use tfplugin::Value;
 use crate::given::{flag, given, line, list, text, texts, whole};
 use crate::resources::instance;
 
+const LONG_TERM_INCUS: &str = "incus-lts-7.0";
+
+/// Returns `config` with its default applications. A seed that has the monthly Incus keeps it.
+pub(super) fn with_defaults(config: &Value, prior: &Value) -> Value {
+    let mut filled = config.clone();
+    if config.attr("applications").is_null() {
+        let file = prior.attr("files").attr("applications.json").as_str();
+        let is_monthly = file.is_some_and(|file| !file.contains(LONG_TERM_INCUS));
+        let incus = if is_monthly { "incus" } else { LONG_TERM_INCUS };
+        filled.set_attr("applications", Value::List(vec![incus.into()]));
+    }
+    filled
+}
+
 pub(super) fn declared(config: &Value) -> Declared {
     Declared {
         machine: instance::model(config.attr("machine")),

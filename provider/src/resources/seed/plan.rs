@@ -11,7 +11,7 @@ use tfplugin::{Diagnostic, Diagnostics, Plan, Value};
 
 use super::installed;
 use super::keys::MachineKeys;
-use super::model::{declared, holds_secrets, machine_name};
+use super::model::{declared, holds_secrets, machine_name, with_defaults};
 use super::schema::KEY_ATTRIBUTES;
 use crate::strict;
 
@@ -23,7 +23,7 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
     if plan.is_destroy() {
         return;
     }
-    let config = plan.config;
+    let config = &with_defaults(plan.config, plan.prior);
     let written = match config.attr("output") {
         Value::Null => Value::Null,
         Value::Unknown => Value::Unknown,
@@ -36,7 +36,6 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
             Err(diagnostic) => plan.diagnostics.push(diagnostic),
         }
         warn_of_plain_text(plan);
-        warn_of_monthly_incus(plan);
     }
     plan.set("written", written);
 }
@@ -153,18 +152,6 @@ fn warn_of_plain_text(plan: &mut Plan<'_>) {
                 .at("encrypt_to"),
         );
     }
-}
-
-fn warn_of_monthly_incus(plan: &mut Plan<'_>) {
-    let is_new = plan.is_create() || plan.attr_changed("applications");
-    if !is_new || !plan.config.attr("applications").is_null() {
-        return;
-    }
-    // The summary has no name, so OpenTofu merges the warnings of all machines.
-    plan.diagnostics.push(Diagnostic::warning("The seed installs the monthly Incus").detail(
-        "`applications` is not set. The monthly release has no way back to the one with long-term support. For a new cluster, \
-         set:\n\n  applications = [\"incus-lts-7.0\"]\n\nIf your members run the monthly release, set:\n\n  applications = [\"incus\"]",
-    ));
 }
 
 fn warning(name: &str, advice: Advice) -> Diagnostic {

@@ -94,8 +94,8 @@ fn wireguard_attributes() -> [Attribute; 4] {
 fn options() -> [Attribute; 11] {
     [
         Attribute::list("applications", Type::String).optional().describe(
-            "What IncusOS downloads and installs at its first start; `[\"incus\"]` if unset. That is the monthly release of Incus, \
-             which is untested and has no way back. Choose `[\"incus-lts-7.0\"]` for a new cluster. A GPU needs `gpu-support` too.",
+            "What IncusOS downloads and installs at its first start; `[\"incus-lts-7.0\"]` for a new seed. `incus` is the monthly \
+             release, which is untested and has no way back. All members need the same one. A GPU needs `gpu-support` too.",
         ),
         Attribute::single("update", update_attributes())
             .optional()

@@ -377,20 +377,17 @@ async fn refuses_secrets_in_plain_text_and_encrypts_for_recipients() {
     assert!(!written.windows(12).any(|part| part == b"network.json"));
 }
 
-#[test]
-fn warns_of_the_monthly_incus_unless_it_was_chosen() {
-    let said = |config: &Value| summaries(&Fixture::new().plan(config, &Value::Null).diagnostics);
-    assert_eq!(said(&seed()), ["The seed installs the monthly Incus"]);
-    for chosen in ["incus", "incus-lts-7.0"] {
-        assert_eq!(
-            said(&with(
-                &seed(),
-                "applications",
-                Value::List(vec![chosen.into()])
-            )),
-            [""; 0]
-        );
-    }
+#[tokio::test]
+async fn a_new_seed_gets_long_term_support_and_an_existing_one_keeps_its_incus() {
+    let world = Fixture::new();
+    let has_long_term = |state: &Value| {
+        let file = state.attr("files").attr("applications.json");
+        file.as_str().expect("a file").contains("incus-lts-7.0")
+    };
+    assert!(has_long_term(&world.apply(&seed(), &Value::Null).await.0));
+    let monthly = with(&seed(), "applications", Value::List(vec!["incus".into()]));
+    let (state, _) = world.apply(&monthly, &Value::Null).await;
+    assert!(!has_long_term(&world.apply(&seed(), &state).await.0));
 }
 
 /// Silently generating new keys would disconnect an installed machine.

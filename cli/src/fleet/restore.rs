@@ -7,7 +7,7 @@ use domain_fleet::data::point::{Point, PointKind};
 use domain_fleet::unit::Unit;
 use domain_protection::moves::RestoreOptions;
 use reconcile::context::Context;
-use reconcile::error::Error;
+use reconcile::error::{Error, RolloutError};
 use reconcile::protection::{catalog, restore, restore_test};
 use serde_json::json;
 
@@ -40,6 +40,9 @@ pub(crate) struct Restore {
     /// Begin although the files are larger than the free space, for example because the pool compresses them
     #[arg(long)]
     skip_space_check: bool,
+    /// Restore the copy of an unfinished move, although the apps were writing while it was made
+    #[arg(long)]
+    allow_inconsistent: bool,
     /// Only print what the restore would do
     #[arg(long)]
     dry_run: bool,
@@ -90,6 +93,9 @@ pub(super) async fn run(args: Restore) -> Result<String> {
     if let Some(end) = args.announce(&unit, point, &plan.copy.to, steps)? {
         return Ok(end);
     }
+    if plan.may_be_inconsistent(&site) && !args.allow_inconsistent {
+        return Err("this data may be inconsistent. Choose another id, or add --allow-inconsistent. Nothing was changed".into());
+    }
     text::confirm(unit.name(), args.yes)?;
     execute(&context, &unit, point, &options).await?;
     let (name, after) = (
@@ -126,7 +132,15 @@ async fn execute(
         steps.show(activity)
     })
     .await
-    .map_err(|error| error.describe())?;
+    .map_err(|error| match error {
+        Error::Rollout(RolloutError::RestoreFailed { .. }) => format!(
+            "{}\nIf an app can't start on this data, as after a changed password, run `homelabctl stop {}`, and restore again. \
+             The data then stays. Start the database alone, and give it today's password",
+            error.describe(),
+            unit.argument()
+        ),
+        _ => error.describe(),
+    })?;
     Ok(())
 }
 

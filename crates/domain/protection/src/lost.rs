@@ -11,7 +11,7 @@ use domain_fleet::root_disk::carrier::is_root_disk;
 use domain_fleet::site::volumes::DeclaredVolume;
 use domain_fleet::store::Fleet;
 use domain_fleet::unit::Unit;
-use domain_fleet::volume_copy::{DATA_ID, Source, StoredVolume};
+use domain_fleet::volume_copy::{DATA_ID, Source, StoredVolume, is_own_snapshot};
 use domain_spec::app::root_disk::ROOT_DISK;
 use domain_spec::app::{AppSpec, Replicas, key};
 use domain_spec::value::issue::{Issue, attribute, element};
@@ -132,6 +132,13 @@ fn rescue_advice(
         .data_of(unit)?
         .newest(PointKind::Rescue)
         .find(has_volume)?;
+    // A move has copied this while the apps wrote to it.
+    if rescue.snapshot.as_deref().is_some_and(is_own_snapshot) {
+        return Some(format!(
+            " `homelabctl snapshots {}` also lists the copy of an unfinished move, which may be inconsistent.",
+            unit.argument()
+        ));
+    }
     Some(format!(
         " A rescue volume may have data that no copy or backup has. To start from it, run `homelabctl restore {} {}`.",
         unit.argument(),

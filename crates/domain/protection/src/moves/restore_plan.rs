@@ -83,6 +83,7 @@ impl RestoreRequest {
             reasons.push(format!("{point} is on {to}, but volume {} must keep its data on {from}. Run `homelabctl move {} {to}` first, or restore a backup", other.name, unit.argument()));
         }
         reasons.extend(self.check_empty_volumes(site, &restore).err());
+        reasons.extend(self.check_late_copy(site, &to).err());
         let is_restored =
             |one: &&StoredVolume| volumes.iter().any(|source| source.name == one.name);
         let replaced: Vec<Source> = live.iter().filter(is_restored).map(Source::from).collect();
@@ -165,6 +166,27 @@ impl RestoreRequest {
             reason,
             ..MoveRecord::new(unit, &site.facts.project, copy, author, run)
         })
+    }
+
+    /// Refuses while an offline standby may still run a copy. It would overwrite what may be the newest data there.
+    fn check_late_copy(&self, site: &Site, to: &str) -> Result<(), String> {
+        let record = site.fleet.data_of(&self.unit);
+        let Some(state) = record.and_then(|record| record.standby.as_ref()) else {
+            return Ok(());
+        };
+        let standby = &state.copy.to;
+        if self.is_failover
+            || !state.is_refreshing
+            || state.copy.from != to
+            || site.is_reachable(standby)
+            || site.fenced.contains_key(standby)
+        {
+            return Ok(());
+        }
+        Err(format!(
+            "the standby {standby} went offline during a copy, which may still overwrite its data. Wait until {standby} is \
+             back, or switch it off and run `homelabctl fence-confirm {standby}`"
+        ))
     }
 
     /// Returns why a lost volume must not start empty. A failover has no better choice, and `backup = false` allows it.

@@ -120,6 +120,33 @@ fn a_refresh_that_arrives_after_a_restore_spares_the_earlier_copies() {
 }
 
 #[test]
+fn a_restore_waits_for_a_standby_that_went_offline_during_a_copy() {
+    play(async {
+        let (site, backup) = with_newer_copy().await;
+        let (sender, mut held) = tokio::sync::mpsc::channel(1);
+        site.disturb(move |_, line| {
+            let is_refresh = line.starts_with("POST /1.0/storage-pools/local/volumes/custom?")
+                && line.ends_with("target=m2");
+            if is_refresh && sender.try_send(()).is_ok() {
+                Fate::Held(seconds(15))
+            } else {
+                Fate::Answered
+            }
+        });
+        held.recv().await;
+        site.control.power_off("m2");
+        site.disturb(|_, _| Fate::Answered);
+        sleep(seconds(30)).await;
+        let refusal = restore(&site, &backup).await.expect_err("a refusal");
+        let text = refusal.describe();
+        assert!(text.contains("homelabctl fence-confirm m2"), "{text}");
+        site.fence("m2").await;
+        restore(&site, &backup).await.expect("a restore");
+        assert_eq!(site.records(), [1]);
+    });
+}
+
+#[test]
 fn a_restore_keeps_the_copy_of_a_fenced_member_that_never_returns() {
     play(async {
         let (site, backup) = with_newer_copy().await;

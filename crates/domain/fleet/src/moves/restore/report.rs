@@ -10,6 +10,12 @@ use crate::volume_copy::{Source, StoredVolume, is_copy_on_write, is_own_snapshot
 use crate::{interruption, root_disk};
 
 impl MoveRecord {
+    /// Whether this restores a copy that was made while the apps wrote to it.
+    pub fn may_be_inconsistent(&self, site: &Site) -> bool {
+        let restore = self.restore.as_ref();
+        restore.is_some_and(|restore| inconsistency_warning(&restore.point, site).is_some())
+    }
+
     /// Describes a planned restore, one sentence per line.
     pub fn describe_restore(&self, site: &Site) -> Vec<String> {
         let Some(

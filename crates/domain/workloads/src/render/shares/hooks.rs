@@ -15,6 +15,9 @@ const MARK: &str = "#homelab-share";
 /// hangs. `nosharecache` keeps the mounts of different apps from waiting for each other.
 const NFS_OPTIONS: &str = "soft,timeo=200,retrans=2,proto=tcp,nosharecache";
 
+/// A failed write loses data, so a writable share waits for ten minutes. That is the kernel's limit, and outlasts a reboot.
+const WRITABLE_NFS_OPTIONS: &str = "soft,timeo=600,retrans=9,proto=tcp,nosharecache";
+
 /// Like [`NFS_OPTIONS`]. The kernel gives a connection up after three intervals without an answer.
 const SMB_OPTIONS: &str = "soft,echo_interval=15,nosharesock,iocharset=utf8";
 
@@ -76,7 +79,8 @@ fn fstab_fields(share: &Share, is_read_only: bool, secrets: &SecretMap) -> Strin
     let source = escape(&share.to_string());
     let access = if is_read_only { "ro" } else { "rw" };
     let (r#type, options) = match share.protocol {
-        Protocol::Nfs => ("nfs", NFS_OPTIONS.to_owned()),
+        Protocol::Nfs if is_read_only => ("nfs", NFS_OPTIONS.to_owned()),
+        Protocol::Nfs => ("nfs", WRITABLE_NFS_OPTIONS.to_owned()),
         Protocol::Smb => ("cifs", smb_options(share, secrets)),
     };
     format!("{source} {type} {access},nosuid,nodev,{options} 0 0")

@@ -169,6 +169,19 @@ impl Client {
         expected.map_err(Error::TwoClusters)
     }
 
+    /// Follows the server that was trusted on first use to its new certificate. Returns whether it has one. Incus changes
+    /// its certificate some seconds after it has begun to call itself a cluster.
+    pub async fn follow_first_use(&self) -> bool {
+        let Some(endpoint) = self.trusted.first_use() else {
+            return false;
+        };
+        let fresh = self.for_server(endpoint, None, self.limits);
+        fresh.send(crate::server::get()).await.is_ok()
+            && fresh
+                .known_cluster()
+                .is_some_and(|now| self.trusted.replace_first_use(now))
+    }
+
     /// Returns the warnings since the last call, for example that a server's certificate was trusted on first use.
     pub fn take_notices(&self) -> Vec<Notice> {
         self.trusted.take_notices()

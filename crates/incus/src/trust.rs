@@ -110,6 +110,8 @@ pub(crate) struct TrustState {
 #[derive(Default)]
 struct TrustCache {
     cluster: Option<Cluster>,
+    /// The certificate that the cluster had at first use. Open connections keep it.
+    replaced: Option<Fingerprint>,
     notices: Vec<Notice>,
     /// The number of notices that `take_notices` has already returned.
     taken: usize,
@@ -150,8 +152,9 @@ impl TrustState {
                 })
             };
         }
+        let is_replaced = self.learnt().replaced == Some(seen.certificate);
         match self.cluster() {
-            Some(expected) if !expected.is(seen) => Err(TrustError::OtherCluster {
+            Some(expected) if !expected.is(seen) && !is_replaced => Err(TrustError::OtherCluster {
                 seen: seen.certificate,
                 expected: expected.certificate,
             }),
@@ -233,6 +236,7 @@ impl TrustState {
                 expected: expected.certificate,
             }),
             _ => {
+                learnt.replaced = None;
                 learnt.cluster = Some(Cluster {
                     known: expected,
                     is_expected: true,
@@ -240,6 +244,40 @@ impl TrustState {
                 Ok(())
             }
         }
+    }
+
+    /// Returns the endpoint that was trusted on first use, if nothing else binds the client to its cluster.
+    pub(crate) fn first_use(&self) -> Option<Endpoint> {
+        if self.has_expected_cluster() {
+            return None;
+        }
+        self.learnt()
+            .notices
+            .iter()
+            .find_map(|notice| match notice {
+                Notice::TrustedOnFirstUse { endpoint, .. } => Some(endpoint.clone()),
+                Notice::Lapsed { .. } => None,
+            })
+    }
+
+    /// Binds the client to the certificate that the endpoint of [`Self::first_use`] has now. Returns whether that is
+    /// another one. It works only once.
+    pub(crate) fn replace_first_use(&self, now: KnownCluster) -> bool {
+        let learnt = &mut *self.learnt();
+        let Some(cluster) = &mut learnt.cluster else {
+            return false;
+        };
+        if cluster.is_expected || cluster.known.is(&now) || learnt.replaced.is_some() {
+            return false;
+        }
+        for notice in &mut learnt.notices {
+            if let Notice::TrustedOnFirstUse { fingerprint, .. } = notice {
+                *fingerprint = now.certificate;
+            }
+        }
+        learnt.replaced = Some(cluster.known.certificate);
+        cluster.known = now;
+        true
     }
 
     /// Whether the cluster is pinned or expected. Otherwise the client uses the first cluster that answers.
@@ -318,6 +356,30 @@ impl fmt::Display for Either<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_first_use_follows_a_new_certificate_and_only_once() {
+        let [server, cluster, other] = ["aa", "bb", "cc"].map(|byte| {
+            KnownCluster::from(Fingerprint::parse(&byte.repeat(32)).expect("a fingerprint"))
+        });
+        let endpoint = Endpoint::parse("https://192.0.2.1:8443").expect("an endpoint");
+        let first_used = || {
+            let (trusted, known) = (TrustState::default(), server.clone());
+            trusted.remember(&endpoint, &server, Some(&Peer { known, lapse: None }));
+            trusted
+        };
+        let trusted = first_used();
+        assert_eq!(trusted.first_use().as_ref(), Some(&endpoint));
+        assert!(trusted.replace_first_use(cluster.clone()));
+        assert!(trusted.check_cluster(&server).is_ok() && trusted.check_cluster(&cluster).is_ok());
+        assert!(
+            !trusted.replace_first_use(other.clone()) && trusted.check_cluster(&other).is_err()
+        );
+        assert_eq!(trusted.cluster().as_ref(), Some(&cluster));
+        let expecting = first_used();
+        expecting.expect(server.clone()).expect("the same cluster");
+        assert!(expecting.first_use().is_none() && !expecting.replace_first_use(cluster));
+    }
 
     #[test]
     fn a_late_response_does_not_replace_the_expected_cluster() {

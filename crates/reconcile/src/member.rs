@@ -199,6 +199,15 @@ pub fn apply<'a>(
             );
             store::history::add(&call.context.cluster.for_members(), event).await;
         }
+        let member = settled.view.seen.member(&spec.name);
+        if member.is_some_and(|one| one.server.as_ref().is_some_and(|server| server.incusos)) {
+            let cluster = &call.context.cluster.for_members();
+            if let Err(error) =
+                Box::pin(crate::trust::fallback::trust_client(cluster, &spec.name)).await
+            {
+                tracing::warn!("the fallback listener trusts nobody: {}", error.describe());
+            }
+        }
         private_network::follow_members(&call.context).await;
         // Skip per-node apps while the member lacks declared settings, which the apps may need. Later plans of the apps
         // show the missing workloads.

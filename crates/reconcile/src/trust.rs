@@ -1,6 +1,6 @@
 //! Applies and destroys a `homelab_trust`. `domain_machines::trust` makes the decisions.
 
-mod fallback;
+pub(crate) mod fallback;
 mod proof;
 
 use std::collections::{BTreeMap, BTreeSet};

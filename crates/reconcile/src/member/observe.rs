@@ -60,6 +60,20 @@ pub(super) async fn all(
     attempts: &Attempts,
     may_evacuate: bool,
 ) -> Result<(Observation, Option<ClusterSnapshot>), Error> {
+    let observed = Box::pin(once(cluster, spec, attempts, may_evacuate)).await;
+    // The first machine may have formed the cluster meanwhile.
+    if Box::pin(cluster.client.follow_first_use()).await {
+        return Box::pin(once(cluster, spec, attempts, may_evacuate)).await;
+    }
+    observed
+}
+
+async fn once(
+    cluster: &Cluster,
+    spec: &MemberSpec,
+    attempts: &Attempts,
+    may_evacuate: bool,
+) -> Result<(Observation, Option<ClusterSnapshot>), Error> {
     let candidate = candidate(cluster, &spec.address).await?;
     let mut view = read_cluster(cluster).await?;
     if let Some(view) = &mut view {

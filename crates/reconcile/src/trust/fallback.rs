@@ -1,5 +1,5 @@
 //! Reads and changes the certificates of the listener that IncusOS starts if Incus fails. IncusOS copies them from the
-//! install seed once, so a change of Incus's trust store doesn't reach them.
+//! install seed at most once, so a change of Incus's trust store doesn't reach them.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use domain_fleet::observation::MemberStatus;
 use domain_spec::certificate::Certificate;
 use futures_util::future::join_all;
-use incus::{Request, os};
+use incus::{Request, certificate_store, os};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
@@ -61,6 +61,30 @@ pub(super) async fn set(
     config.insert(FIELD.to_owned(), trusted.into());
     let request = os::replace_system(SECTION, &config.into());
     Ok(cluster.client.send(aim(request, listing, member)).await?)
+}
+
+/// Adds the client's certificate to an empty list. IncusOS copies the seed's certificates only for the monthly Incus.
+pub(crate) async fn trust_client(cluster: &Cluster, member: &str) -> Result<(), Error> {
+    let (client, listing) = (&cluster.client, &Listing::default());
+    let Some(own) = client.identity().map(|own| own.fingerprint().to_string()) else {
+        return Ok(());
+    };
+    let config = read(cluster, listing, member).await?;
+    if config.is_none_or(|config| {
+        config[FIELD]
+            .as_array()
+            .is_some_and(|list| !list.is_empty())
+    }) {
+        return Ok(());
+    }
+    let store = client.send(certificate_store::list()).await?;
+    match store
+        .iter()
+        .find(|one| one.fingerprint == own && !one.restricted)
+    {
+        Some(found) => set(cluster, listing, member, &own, Some(&found.certificate)).await,
+        None => Ok(()),
+    }
 }
 
 async fn read(cluster: &Cluster, listing: &Listing, member: &str) -> Result<Option<Value>, Error> {

@@ -242,7 +242,7 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
-    runtime.block_on(async {
+    let result = runtime.block_on(async {
         let text = match command {
             Command::Status(args) => return Box::pin(status::run(args)).await,
             Command::Sync(args) => return Box::pin(sync::run(args)).await,
@@ -299,7 +299,14 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
         };
         writeln!(io::stdout(), "{text}")?;
         Ok(ExitCode::SUCCESS)
-    })
+    });
+    if let Err(error) = runtime.block_on(connection::first_contact::pin()) {
+        writeln!(
+            io::stderr(),
+            "The cluster's fingerprint was not stored: {error}"
+        )?;
+    }
+    result
 }
 
 async fn set_hold(cluster: &Cluster, hold: &Hold) -> Result<String> {

@@ -2,6 +2,7 @@
 //! project's file. The default is the local Incus socket.
 
 mod default_server;
+pub(super) mod first_contact;
 
 use std::env;
 use std::io::{self, Write as _};
@@ -47,7 +48,9 @@ impl Connection {
     pub(super) fn cluster_with_warnings(self) -> Result<(Cluster, Vec<String>)> {
         let config = self.config()?;
         if config.names_server() {
-            return Ok((connect(config)?, Vec::new()));
+            let cluster = connect(config.clone())?;
+            first_contact::watch(&config, &cluster);
+            return Ok((cluster, Vec::new()));
         }
         let (file, warnings) = default_server::Surroundings::read()?.choose();
         Ok((connect(config.or(file))?, warnings))

@@ -55,7 +55,7 @@ pub fn read_fleet(cluster: &Cluster) -> BoxFuture<'_, Result<Arc<Fleet>, Error>>
 }
 
 /// Returns the cached result of this process's last read of the fleet, or reads the fleet if there is none.
-pub(crate) async fn known_fleet(cluster: &Cluster) -> Result<Arc<Fleet>, Error> {
+pub async fn known_fleet(cluster: &Cluster) -> Result<Arc<Fleet>, Error> {
     cluster.reads.fleet.last_or_read(list_fleet(cluster)).await
 }
 

@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use domain_fleet::observation::{Member, MemberStatus, Observation};
+use domain_fleet::observation::{Member, MemberStatus, Observation, Workload};
 use domain_fleet::store::fence::FenceRecord;
 use domain_fleet::store::history::{self, EventKind};
 use domain_fleet::view::FleetView;
@@ -19,6 +19,19 @@ const OFFLINE_TIME: Duration = Duration::from_secs(30);
 /// After an orderly shutdown, apps without a `service.address` wait this long for their member. Their endpoints would
 /// change if they moved.
 const REBOOT_TIME: Duration = Duration::from_secs(600);
+
+/// How long the agent leaves a new member to the apply that joins it. A workload there would block its storage settings.
+const SETUP_TIME: Duration = Duration::from_secs(180);
+
+/// Whether an apply may still be setting `member` up. Incus lists it before its entry is published.
+fn may_be_joining(view: &FleetView<'_>, agents: &Observation, member: &Member) -> bool {
+    let mut created = view.fleet.members.iter();
+    let is_here = |one: &Workload| one.member.as_ref() == Some(&member.name);
+    let entry = view.fleet.members.get(&member.name);
+    entry.is_none_or(|entry| entry.created.is_none())
+        && !agents.workloads.iter().any(is_here)
+        && created.any(|(_, entry)| entry.created.is_some())
+}
 
 impl Agent {
     /// Returns the failures and returns of members that the history doesn't have yet.
@@ -92,6 +105,12 @@ impl Agent {
             }
             if *status != MemberStatus::Offline
                 && (has_returned || is_changing || *status != MemberStatus::Online)
+            {
+                limits.closed.insert(name.clone());
+            }
+            if *status == MemberStatus::Online
+                && may_be_joining(view, agents, member)
+                && !self.timers.has_lasted(format!("{name} is new"), SETUP_TIME)
             {
                 limits.closed.insert(name.clone());
             }

@@ -44,6 +44,9 @@ const MOUNTS: &str = r#"
 /// The agent discards a read of the cluster that takes longer.
 const LONGEST_READ: Duration = Duration::from_secs(5);
 
+/// Longer than a share waits that is not writable.
+const NAS_REBOOT: Duration = Duration::from_secs(90);
+
 struct Home {
     machines: Machines,
     site: Site,
@@ -191,11 +194,11 @@ impl Home {
 
     fn lose_nas(&self) -> Result<()> {
         self.shell("/root/nas cut")?;
-        let written = self.in_app(r#"echo lost >"/my media/lost""#);
-        ensure!(written.is_err(), "a write succeeds without the NAS");
+        self.in_app(r#"(echo kept >"/my media/late" &) >/dev/null 2>&1 </dev/null"#)?;
+        std::thread::sleep(NAS_REBOOT);
         self.shell("/root/nas mend")?;
-        self.site.until("the app writes again", || {
-            self.write("returned").map(|()| true)
+        self.site.until("the write has outlasted the outage", || {
+            Ok(self.in_app(r#"cat "/my media/late""#)?.trim() == "kept")
         })?;
 
         // The kernel can't end this process before it has given up on its data.
@@ -205,13 +208,15 @@ impl Home {
         self.shell("/root/nas cut")?;
         let without_app = agent("  health = { min_healthy_time = \"2s\" }\n");
         let mut apply = self.site.declare(&without_app)?.start_apply()?;
-        while !apply.has_ended()? {
+        let cut_at = Instant::now();
+        while cut_at.elapsed() < NAS_REBOOT && !apply.has_ended()? {
             let began = Instant::now();
             self.site.observer.list("/1.0/instances?recursion=1")?;
             let time = began.elapsed();
             ensure!(time < LONGEST_READ, "the list of instances takes {time:?}");
             std::thread::sleep(Duration::from_secs(2));
         }
+        self.shell("/root/nas mend")?;
         apply.wait()?.succeeded()?;
         self.site.until("the member has no mount left", || {
             Ok(self.shell("ls /run/homelab-shares")?.is_empty())

@@ -180,7 +180,7 @@ impl Listing {
         spec: &AppSpec,
         secrets: Option<&Secrets>,
         seen: &Observation,
-    ) -> BTreeMap<String, Vec<String>> {
+    ) -> BTreeMap<String, observation::edits::Edits> {
         let index = self.index.get_or_init(|| Index::new(&self.instances));
         let configs = index.configs(&spec.name, &self.instances);
         observation::edits::find(spec, secrets, seen, configs)

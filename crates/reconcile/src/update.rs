@@ -162,7 +162,7 @@ impl Update<'_> {
                 cluster,
                 &spec,
                 Noun::App,
-                &record.work,
+                (&record.work, preflight::NO_EDITS),
                 &facts,
                 &seen.listing,
             )

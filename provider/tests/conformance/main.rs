@@ -23,7 +23,7 @@ fn conformance(folder: &tempfile::TempDir) -> Conformance {
     let endpoints = Value::List(vec![nobody.as_str().into()]);
     let run = Conformance::new(launch).configured(Value::object([("endpoints", endpoints)]));
     let run = run.hint("provider", "endpoints.*", [nobody.as_str(), other.as_str()]);
-    let run = trust(run);
+    let run = trust(run.transient("steps").transient("rollout_steps"));
     let run = devices(job(stack(app(member(seed(
         instance(network(run)),
         folder,

@@ -260,9 +260,9 @@ pub struct Observation {
     pub devices: BTreeMap<String, std::sync::Arc<domain_spec::app::device::Devices>>,
     /// The declared settings that somebody has changed in Incus, by instance name.
     #[serde(skip)]
-    pub edits: BTreeMap<String, Vec<String>>,
+    pub edits: BTreeMap<String, edits::Edits>,
     /// The stopped instances that keep the root disks of replaced workloads.
-    #[serde(skip)]
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub rescues: BTreeSet<String>,
     /// The member from which Incus has evacuated a workload, by workload.
     #[serde(skip)]

@@ -4,10 +4,12 @@
 mod dry_run;
 pub(crate) mod mounts;
 
+use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use domain_fleet::facts::{ClusterInstance, Facts, Pool, ServerInfo};
+use domain_fleet::observation::edits::Edits;
 use domain_fleet::observation::network::Bridge;
 use domain_fleet::store::rollout_record::RolloutRecord;
 use domain_spec::app::AppSpec;
@@ -24,16 +26,21 @@ use crate::observe::{self, Listing};
 use crate::service::Survey;
 use crate::stack;
 
+/// For a change that replaces all workloads anyway.
+pub(crate) const NO_EDITS: &BTreeMap<String, Edits> = &BTreeMap::new();
+
 /// Returns all issues that prevent applying `spec`. Changes no workload.
 pub(crate) async fn check(
     cluster: &Cluster,
     spec: &AppSpec,
     noun: Noun,
-    work: &RolloutRecord,
+    (work, edits): (&RolloutRecord, &BTreeMap<String, Edits>),
     facts: &Facts,
     listing: &Listing,
 ) -> Result<Vec<Issue>, Error> {
     let mut observation = listing.of_app(&spec.name, work);
+    observation.edits.clone_from(edits);
+    let mut observation = observation.with_edits_marked();
     if !spec.adopts.is_empty() {
         let refused = |refused| {
             Error::Rollout(RolloutError::Adoption {

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use domain_fleet::facts::Facts;
-use domain_fleet::observation::{Member, Observation, Workload, index};
+use domain_fleet::observation::{Member, Workload, index};
 use domain_fleet::store::entry::relocation::Relocations;
 use domain_fleet::store::entry::{self, ResumeInfo};
 use domain_fleet::unit::Unit;
@@ -63,8 +63,8 @@ struct Prepared {
     resolved: ResolvedSecrets,
     revision: u64,
     relocations: Relocations,
-    /// The workloads that somebody has edited in Incus.
-    edited: Vec<Workload>,
+    /// The workloads that somebody has edited in Incus, each with the keys that make it outdated.
+    edited: Vec<(Workload, BTreeMap<String, String>)>,
     /// Whether the agent runs the rollout.
     is_for_agent: bool,
     on_loss: OnLoss,
@@ -259,17 +259,24 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
     let choice = home::earlier_choice(live_spec(fleet, &spec.name), &workloads, wanted.is_new);
     spec.image.config = image_config(cluster, &spec, &before, choice).await?;
     spec.image.passes_home = home::choose(&spec.image, choice);
-    let has_check = !wanted.declaration["health"]["check"].is_null();
-    spec.imply_check(has_check, predecessor.map(|published| published.spec));
+    let last_good = before.last_good().filter(|_| !wanted.is_new);
+    spec.imply_check(!wanted.declaration["health"]["check"].is_null(), last_good);
     if spec.health.is_implied {
         let settings = [("health.check", "0.5.0")].into();
-        Box::pin(agents::wait_for_settings(
+        match Box::pin(agents::wait_for_settings(
             cluster, &unit, &settings, &snapshot,
         ))
-        .await?;
+        .await
+        {
+            // The user hasn't asked for the check, so old agents must not block the app for it.
+            Err(Error::Preflight { .. }) => spec.health = spec.health.declared(),
+            waited => drop(waited?),
+        }
     }
+    let seen = Box::new(snapshot.app(&spec.name));
     let mut issues = retry_transient(|| {
-        preflight::check(cluster, &spec, Noun::App, &before.work, &facts, listing)
+        let state = (&before.work, &seen.edits);
+        preflight::check(cluster, &spec, Noun::App, state, &facts, listing)
     })
     .await?;
     for check in [
@@ -281,11 +288,9 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
             resolved.secrets().unwrap_or(&Secrets::default()),
         ));
     }
-    let last_good = before.last_good().filter(|_| !wanted.is_new);
     issues.extend(image_volumes::check(&spec, last_good, &facts));
     issues.extend(upgrade::check_image(&spec, fleet));
     if let Some(good) = last_good {
-        let seen = listing.of_app(&spec.name, &before.work);
         issues.extend(root_disk::check_change(&spec, good, &seen));
     }
     let mut relocations = Relocations::new();
@@ -294,14 +299,12 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
     }
     refuse(&spec, issues)?;
     let on_loss = retry_transient(|| lifecycle::on_loss(cluster, fleet, &spec.name)).await?;
-    let is_for_agent =
-        !wanted.waits && can_leave_to_agent(cluster, &snapshot, &spec) && on_loss == OnLoss::Refuse;
-    let Observation {
-        workloads: mut edited,
-        edits,
-        ..
-    } = snapshot.app(&spec.name);
-    edited.retain(|workload| edits.contains_key(&workload.name));
+    let edited = seen.into_marks();
+    // The agent would take the revision before the workloads have their marks.
+    let is_for_agent = !wanted.waits
+        && edited.is_empty()
+        && can_leave_to_agent(cluster, &snapshot, &spec)
+        && on_loss == OnLoss::Refuse;
     Ok(Prepared {
         edited,
         is_for_agent,

@@ -228,7 +228,14 @@ async fn check_container(
         RolloutRecord::default(),
     );
     let mut issues = retry_transient(|| {
-        preflight::check(cluster, spec, Noun::Job, &work, &facts, &snapshot.listing)
+        preflight::check(
+            cluster,
+            spec,
+            Noun::Job,
+            (&work, preflight::NO_EDITS),
+            &facts,
+            &snapshot.listing,
+        )
     })
     .await?;
     issues.extend(domain_protection::admit::check_app_in_fleet(

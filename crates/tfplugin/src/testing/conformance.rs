@@ -69,6 +69,7 @@ struct Settings {
     minimum_share: f64,
     hints: BTreeMap<String, Hints>,
     walks: BTreeMap<String, Walk>,
+    transient: Vec<String>,
     /// Empty hints, returned for types that have none.
     no_hints: Hints,
 }
@@ -88,6 +89,7 @@ impl Conformance {
                 minimum_share: 0.25,
                 hints: BTreeMap::new(),
                 walks: BTreeMap::new(),
+                transient: Vec::new(),
                 no_hints: Hints::default(),
             },
         }
@@ -141,6 +143,12 @@ impl Conformance {
         let values = values.into_iter().map(Into::into).collect();
         let hints = self.settings.hints.entry(name.to_owned()).or_default();
         hints.values.insert(path.to_owned(), values);
+        self
+    }
+
+    /// Names an attribute that is [transient](crate::Attribute::transient) in each resource. The protocol doesn't tell.
+    pub fn transient(mut self, attribute: &str) -> Conformance {
+        self.settings.transient.push(attribute.to_owned());
         self
     }
 

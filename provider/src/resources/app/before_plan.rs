@@ -3,14 +3,14 @@
 use domain_fleet::interruption::running_work;
 use domain_spec::app::AppSpec;
 use domain_spec::image::Track;
-use reconcile::store;
+use reconcile::{image, store};
 use tfplugin::Value;
 use tokio::time::timeout;
 
 use super::model::declared;
 use super::plan_checks::TIME_LIMIT;
 use super::private::Private;
-use crate::image_cache::LookupResult;
+use crate::image_cache::{LookupResult, is_missing};
 use crate::resources::protection;
 use crate::session::Session;
 
@@ -56,8 +56,13 @@ async fn digest(session: &Session, spec: &AppSpec) -> Option<String> {
     }
     let cluster = session.cluster().ok()?;
     let lookup = Box::pin(session.names.look_up(&cluster, spec));
-    match timeout(TIME_LIMIT, lookup).await.ok()? {
-        LookupResult::Digest(digest) => Some(digest),
-        LookupResult::Failed(_) | LookupResult::Skipped => None,
+    match timeout(TIME_LIMIT, lookup).await {
+        Ok(LookupResult::Digest(digest)) => Some(digest),
+        Ok(LookupResult::Failed(error)) if is_missing(&error) => None,
+        // The apply fails if it doesn't find the digest of its plan, so one failure of the registry must not count.
+        _ => {
+            let again = Box::pin(image::resolve(&cluster, spec));
+            timeout(TIME_LIMIT, again).await.ok()?.ok()
+        }
     }
 }

@@ -1,5 +1,6 @@
 //! Plans a `homelab_app` as a pure function of configuration, prior state and private state. OpenTofu plans again
 //! during the apply and requires the same result, so this module uses the last refresh's time instead of the clock.
+//! `before_plan` has added to the private state what a refresh can't know.
 
 mod known;
 mod losses;
@@ -236,7 +237,7 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>, is_isolated: Option<b
         plan.diagnostics.push(stays_stopped(&spec));
     } else if let Some(seen) = &private {
         // An apply that waits succeeds only if the app serves.
-        let waits = plan.config.attr("wait").as_bool().unwrap_or(true);
+        let waits = matches!(plan.config.attr("wait"), Value::Null | Value::Bool(true));
         if waits && plan.prior.attr("phase").as_str() == Some(Phase::Serving.as_str()) {
             plan.keep_prior("phase");
             plan.set("last_error", Value::Null);

@@ -235,6 +235,7 @@ fn trim_observation(app: &str, observation: &Observation) -> Observation {
         from_oci_image: observation.from_oci_image.clone(),
         files: observation.files.clone(),
         kept: observation.kept.clone(),
+        rescues: observation.rescues.clone(),
         foreign: observation.foreign.clone(),
         unclear: observation.unclear.clone(),
         members: observation.members.clone(),

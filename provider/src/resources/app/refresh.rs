@@ -152,6 +152,8 @@ impl App {
         {
             read.state.set_attr(attribute, value);
         }
+        let is_at_rest = matches!(phase, Phase::Serving | Phase::Stopped)
+            && read.state.attr("phase").as_str() == Some(phase.as_str());
         read.state.set_attr("phase", phase.as_str());
         read.state.set_attr("revision", entry.revision);
         // A restore can bring back an earlier image of the same name.
@@ -200,8 +202,8 @@ impl App {
             followed: looked_up.followed,
             remade: looked_up.remade,
             isolated_stacks: record
-                .spec()
-                .and_then(|spec| spec.stack.clone())
+                .declared()
+                .and_then(|spec| spec.stack)
                 .filter(|stack| look.fleet.is_isolated(Some(stack)))
                 .into_iter()
                 .collect(),
@@ -210,7 +212,6 @@ impl App {
                 .and_then(|spec| image::changed_login(cluster, spec, record)),
             ..Private::new(name, record, &observation, look.at, look.cluster.clone())
         };
-        let is_at_rest = matches!(phase, Phase::Serving | Phase::Stopped);
         if !is_at_rest || Private::read(&read.private).is_none_or(|old| !old.plans_like(&private)) {
             read.private = private.write();
         }

@@ -177,7 +177,7 @@ fn service() -> Attribute {
 fn health() -> Attribute {
     Attribute::single("health", [
         Attribute::single("check", checks()).optional().describe(
-            "The health check. Set exactly one kind of check; the default is `image = {}` if the image has a HEALTHCHECK, and else `running = {}`. The provider runs `http` \
+            "The health check. Set exactly one kind of check; the default is `image = {}` if the app runs the program of an image with a HEALTHCHECK, and else `running = {}`. The provider runs `http` \
              and `tcp` checks from the machine that runs OpenTofu. If that machine has no route to a managed bridge, \
              the provider reaches the workload through a temporary port forward on the workload's member.",
         ),

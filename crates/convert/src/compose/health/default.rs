@@ -30,7 +30,7 @@ pub(in crate::compose) fn add_defaults(apps: &mut [App<'_>], context: &mut Conte
         let location = &app.node.location;
         if can_use_healthcheck(app, context) {
             super::require(app, location);
-            context.report.guess(location, "The service has no `healthcheck`, so the app gets the HEALTHCHECK of its image. If Docker calls the container unhealthy, remove `health`.");
+            context.report.guess(location, "The service has no `healthcheck`, so the app gets the HEALTHCHECK of its image. If Docker calls the container unhealthy, set `check = { running = {} }`.");
         } else if let Some((port, check)) = choose(app, context) {
             let comment = format!("The app is healthy while it listens on port {port}.");
             app.body

@@ -40,6 +40,7 @@ pub(super) fn of_app(
             .is_some_and(|of| of == app)
         {
             observation.rescues.insert(instance.name.clone());
+            continue;
         }
         match workload(app, instance, members, &recorded) {
             InstanceOwner::Ours(mut workload) => {

@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use domain_spec::app::device::{Device, Devices, MOUNT_PREFIX};
+use domain_spec::app::root_disk::RESTART_HASH;
 use domain_spec::app::secret::Secrets;
-use domain_spec::app::{AppSpec, AppType};
+use domain_spec::app::{AppSpec, AppType, key};
 
 use super::{Observation, Workload};
 use crate::report::Finding;
@@ -14,8 +15,21 @@ type Config = BTreeMap<String, String>;
 /// An apply appends this to the hashes of an edited workload, which makes that workload outdated.
 const MARK: &str = "-edited";
 
+/// Like [`MARK`], if the app may have written to its root disk instead of a volume.
+const DISK_MARK: &str = "-edited-disk";
+
+/// What somebody has changed in one workload.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Edits {
+    /// The keys and devices.
+    names: Vec<String>,
+    has_disk: bool,
+    /// Whether a workload that keeps its root disk must restart for the repair.
+    needs_restart: bool,
+}
+
 /// The beginnings of the keys in `workload.config` whose values a workload gets as they are written.
-const VERBATIM_KEYS: [&str; 9] = [
+const VERBATIM_KEYS: [&str; 8] = [
     "cloud-init.",
     "limits.",
     "linux.",
@@ -23,17 +37,16 @@ const VERBATIM_KEYS: [&str; 9] = [
     "security.idmap.",
     "security.nesting",
     "security.privileged",
-    "security.syscalls.",
     "snapshots.",
 ];
 
-/// Returns the names of the edited settings, by workload. `configs` has the config of each instance.
+/// Returns the edits of each workload that has some. `configs` has the config of each instance.
 pub fn find<'a>(
     spec: &AppSpec,
     secrets: Option<&Secrets>,
     seen: &Observation,
     configs: impl Iterator<Item = (&'a String, &'a Config)>,
-) -> BTreeMap<String, Vec<String>> {
+) -> BTreeMap<String, Edits> {
     if !matches!(
         spec.r#type,
         AppType::GenericExclusive | AppType::GenericStateless
@@ -51,13 +64,21 @@ pub fn find<'a>(
         let variables = variables.map(|(name, value)| (format!("environment.{name}"), value));
         let keys = spec.workload.config.iter();
         let keys = keys.filter(|(key, _)| VERBATIM_KEYS.iter().any(|start| key.starts_with(start)));
-        let edits = variables
+        let keys = variables
             .chain(keys.map(|(key, value)| (key.clone(), value.as_str())))
-            .filter(|(key, value)| text(config, key) != *value)
-            .map(|(key, _)| key)
-            .chain(edited_devices(spec, seen.devices.get(name)?));
-        let edits = Vec::from_iter(edits);
-        (!edits.is_empty() && workload.spec == spec.hash()).then(|| (name.clone(), edits))
+            .filter(|(key, value)| text(config, key) != *value);
+        let mut names = Vec::from_iter(keys.map(|(key, _)| key));
+        let devices = edited_devices(spec, seen.devices.get(name)?);
+        let edits = Edits {
+            has_disk: devices.iter().any(|(_, is_disk)| *is_disk),
+            needs_restart: !devices.is_empty()
+                || !names.iter().all(|key| spec.workload.kind.is_live_key(key)),
+            names: {
+                names.extend(devices.iter().map(|(name, _)| format!("device {name}")));
+                names
+            },
+        };
+        (!edits.names.is_empty() && workload.spec == spec.hash()).then(|| (name.clone(), edits))
     };
     configs.filter_map(of_instance).collect()
 }
@@ -77,7 +98,8 @@ fn data_disks(spec: &AppSpec) -> impl Iterator<Item = (String, &String)> {
         .chain(folders.map(|(name, mount)| (format!("{MOUNT_PREFIX}{name}"), &mount.path)))
 }
 
-fn edited_devices(spec: &AppSpec, devices: &Devices) -> Vec<String> {
+/// Returns the name of each edited device, and whether it is a disk.
+fn edited_devices(spec: &AppSpec, devices: &Devices) -> Vec<(String, bool)> {
     let disks = data_disks(spec).filter(|(name, path)| {
         let device = devices.get(name);
         device.is_none_or(|device| text(device, "path") != *path)
@@ -93,18 +115,11 @@ fn edited_devices(spec: &AppSpec, devices: &Devices) -> Vec<String> {
                     .any(|(key, value)| text(device, key) != value)
         })
     });
-    let names = disks.map(|(name, _)| name);
-    let names = names.chain(declared.map(|(name, _)| name.clone()));
-    names.map(|name| format!("device {name}")).collect()
-}
-
-/// Returns the hash that no spec has. An empty one stays empty.
-pub fn marked(hash: &str) -> String {
-    if hash.is_empty() {
-        String::new()
-    } else {
-        format!("{hash}{MARK}")
-    }
+    let declared = declared.map(|(name, device)| (name.clone(), text(device, "type") == "disk"));
+    disks
+        .map(|(name, _)| (name, true))
+        .chain(declared)
+        .collect()
 }
 
 /// Returns the workloads whose root disk must outlive their replacement: adopted instances, and those that have run
@@ -114,12 +129,13 @@ pub fn to_rescue(specs: &[&AppSpec], seen: &Observation) -> BTreeSet<String> {
         let devices = seen.devices.get(&workload.name);
         devices
             .is_some_and(|devices| data_disks(spec).any(|(name, _)| !devices.contains_key(&name)))
-            && workload.spec.trim_end_matches(MARK) == spec.hash()
+            && workload.spec.starts_with(&spec.hash())
     };
     let has_data = |workload: &&Workload| {
         workload.ever_started
             && !seen.kept.contains_key(&workload.name)
             && (seen.adopted.contains(&workload.name)
+                || workload.spec.ends_with(DISK_MARK)
                 || specs.iter().any(|spec| lacks_disk(workload, spec)))
     };
     let workloads = seen.workloads.iter().filter(has_data);
@@ -131,21 +147,50 @@ impl Observation {
     #[must_use]
     pub fn with_edits_marked(mut self) -> Self {
         for workload in &mut self.workloads {
-            if self.edits.contains_key(&workload.name) {
-                workload.spec = marked(&workload.spec);
-                workload.unsized_spec = marked(&workload.unsized_spec);
+            let Some(edits) = self.edits.get(&workload.name) else {
+                continue;
+            };
+            let kept = self.kept.get_mut(&workload.name);
+            let restart_hash = kept.filter(|_| edits.needs_restart);
+            let hashes = [&mut workload.spec, &mut workload.unsized_spec].into_iter();
+            let hashes = hashes.chain(restart_hash.map(|kept| &mut kept.restart_hash));
+            for hash in hashes.filter(|hash| !hash.is_empty()) {
+                hash.push_str(if edits.has_disk { DISK_MARK } else { MARK });
             }
         }
         self
+    }
+
+    /// Returns each edited workload, with the config keys that make it outdated.
+    pub fn into_marks(self) -> Vec<(Workload, Config)> {
+        let mut marked = self.with_edits_marked();
+        marked
+            .workloads
+            .retain(|one| marked.edits.contains_key(&one.name));
+        let with_keys = |workload: Workload| {
+            let hashes = [
+                (key::SPEC, &workload.spec),
+                (key::UNSIZED_SPEC, &workload.unsized_spec),
+            ];
+            let kept = marked.kept.get(&workload.name);
+            let hashes = hashes
+                .into_iter()
+                .chain(kept.map(|kept| (RESTART_HASH, &kept.restart_hash)));
+            let keys = hashes
+                .map(|(key, hash)| (key.to_owned(), hash.clone()))
+                .collect();
+            (workload, keys)
+        };
+        marked.workloads.into_iter().map(with_keys).collect()
     }
 
     /// Returns a problem for each edited workload.
     pub fn edit_findings(&self) -> impl Iterator<Item = Finding> {
         self.edits.iter().map(|(name, edits)| {
             Finding::new(
-                format!("Workload {name} was edited in Incus: {}", edits.join(", ")),
-                "`tofu apply` replaces it with the declared one. If it lacks a volume, it stays as a stopped instance, with \
-                 what it has written meanwhile. To keep an edit, declare it.",
+                format!("Workload {name} was edited in Incus: {}", edits.names.join(", ")),
+                "`tofu apply` restores the declared settings, and keeps what the app has written without a volume. To keep an \
+                 edit, declare it.",
             )
         })
     }

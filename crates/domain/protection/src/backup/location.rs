@@ -24,6 +24,7 @@ pub fn mount(backup: &Backup, access: Access) -> Option<ShareMount<'_>> {
         share: backup.share().filter(|_| access != Access::None)?,
         path: SHARE_PATH,
         is_read_only: access != Access::Write,
+        must_wait: false,
     })
 }
 

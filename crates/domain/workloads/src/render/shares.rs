@@ -28,6 +28,7 @@ pub(super) fn render(
         share,
         path: &mount.path,
         is_read_only: mount.read_only,
+        must_wait: !mount.read_only,
     });
     let lines = hooks::share_hooks(mounts.collect(), secrets, &target.project, instance);
     rendered.append_raw_lxc(target, &lines);

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use domain_fleet::observation::{Workload, edits};
+use domain_fleet::observation::Workload;
 use domain_fleet::store::entry::stopped::Stopped;
 use domain_fleet::store::entry::{Entry, Executor, Kind, ResumeInfo};
 use domain_fleet::unit::Unit;
+use domain_spec::app::AppSpec;
 use domain_spec::app::secret::{self, ResolvedSecrets, Secrets};
-use domain_spec::app::{AppSpec, key};
 use domain_spec::logs::LogMode;
 use incus::instance;
 
@@ -109,9 +109,16 @@ pub(super) async fn write(
     .await?;
     store::publish(cluster, &spec.name, &entry).await?;
     lifecycle::after_publish(context, &unit, &spec.protection, &fleet).await;
-    for workload in &edited {
+    for (
+        Workload {
+            name, description, ..
+        },
+        keys,
+    ) in &edited
+    {
+        let request = instance::patch_config(&cluster.project, name, keys, description);
         // If this fails, the next plan shows the edit again.
-        if let Err(error) = retry_transient(|| mark_outdated(cluster, workload)).await {
+        if let Err(error) = cluster.client.send(request).await.map_err(Error::from) {
             tracing::warn!("{}", error.describe());
         }
     }
@@ -144,22 +151,6 @@ pub(super) async fn write(
             on_loss,
         },
     ))
-}
-
-/// Makes the rollout replace an edited workload.
-async fn mark_outdated(cluster: &Cluster, workload: &Workload) -> Result<(), Error> {
-    let hashes = [
-        (key::SPEC, &workload.spec),
-        (key::UNSIZED_SPEC, &workload.unsized_spec),
-    ];
-    let keys = hashes.map(|(key, hash)| (key.to_owned(), edits::marked(hash)));
-    let request = instance::patch_config(
-        &cluster.project,
-        &workload.name,
-        &keys.into(),
-        &workload.description,
-    );
-    Ok(cluster.client.send(request).await?)
 }
 
 /// Stores the secrets if they are new. Returns the number under which they are stored, and their values.

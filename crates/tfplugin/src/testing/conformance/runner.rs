@@ -41,7 +41,11 @@ pub(super) async fn run(launch: Launch, settings: Settings) -> Result<Report, Ho
         Err(error) => return Err(error),
     };
     match registered(&host.client()).await {
-        Ok(registered) => {
+        Ok(mut registered) => {
+            let resources = registered.resources.iter_mut();
+            for attribute in resources.flat_map(|kind| &mut kind.schema.attributes) {
+                attribute.transient = course.settings.transient.contains(&attribute.name);
+            }
             if let Err(finding) = course.run(&registered).await {
                 course.fail_process(finding);
             }

@@ -282,7 +282,14 @@ impl ResourceClient {
         if said.has_errors() {
             return Err(Finding::new(rule, errors(&said)).after(step));
         }
-        compatible(state, &upgraded, rule).map_err(|one| one.after(step))
+        compatible(&self.lasting(state), &upgraded, rule).map_err(|one| one.after(step))
+    }
+
+    /// Returns what a later run must find of a state.
+    fn lasting(&self, state: &Value) -> Value {
+        let mut state = state.clone();
+        crate::plan_rules::empty_transient(&self.schema.attributes, &mut state);
+        state
     }
 }
 

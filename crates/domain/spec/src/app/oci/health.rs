@@ -18,11 +18,17 @@ pub struct ExecOptions {
 
 impl AppSpec {
     /// Gives an app without a declared check the HEALTHCHECK of its image, as Docker does. Workloads that an earlier
-    /// release has started never had to pass it, so it begins with their next generation.
+    /// release has started never had to pass it, so it begins with their next generation. `before` is the last good spec.
+    ///
+    /// A worker often runs from the image of its server, with another command, and never passes that image's check.
     pub fn imply_check(&mut self, has_declared_check: bool, before: Option<&AppSpec>) {
         self.health = self.health.declared();
         let config = self.image.config.as_ref();
+        let process = &self.workload.process;
         if !has_declared_check
+            && process.command.is_none()
+            && process.entrypoint.is_none()
+            && self.adopts.is_empty()
             && self.health.check == (Check::Running {})
             && config.is_some_and(|config| config.healthcheck.is_some())
             && before.is_none_or(|before| {

@@ -28,6 +28,8 @@ pub struct ShareMount<'a> {
     pub share: &'a Share,
     pub path: &'a str,
     pub is_read_only: bool,
+    /// Whether a failed write loses data. A backup fails instead, and runs again.
+    pub must_wait: bool,
 }
 
 /// Returns the lines of `raw.lxc` that mount the shares into `instance`.
@@ -46,7 +48,7 @@ pub fn share_hooks(
         let ShareMount { name, share, .. } = mount;
         let (uid, gid) = share.owner.unwrap_or(Owner::ROOT).ids();
         let (server, versions) = (&share.server, versions(share));
-        let fstab = fstab_fields(share, mount.is_read_only, secrets);
+        let fstab = fstab_fields(&mount, secrets);
         lines.push(format!(
             "{MARK} {name} {server} {uid} {gid} {versions} {fstab}"
         ));
@@ -75,12 +77,13 @@ fn versions(share: &Share) -> &str {
 }
 
 /// Returns a line of `/etc/fstab` without its mount point.
-fn fstab_fields(share: &Share, is_read_only: bool, secrets: &SecretMap) -> String {
+fn fstab_fields(mount: &ShareMount<'_>, secrets: &SecretMap) -> String {
+    let share = mount.share;
     let source = escape(&share.to_string());
-    let access = if is_read_only { "ro" } else { "rw" };
+    let access = if mount.is_read_only { "ro" } else { "rw" };
     let (r#type, options) = match share.protocol {
-        Protocol::Nfs if is_read_only => ("nfs", NFS_OPTIONS.to_owned()),
-        Protocol::Nfs => ("nfs", WRITABLE_NFS_OPTIONS.to_owned()),
+        Protocol::Nfs if mount.must_wait => ("nfs", WRITABLE_NFS_OPTIONS.to_owned()),
+        Protocol::Nfs => ("nfs", NFS_OPTIONS.to_owned()),
         Protocol::Smb => ("cifs", smb_options(share, secrets)),
     };
     format!("{source} {type} {access},nosuid,nodev,{options} 0 0")

@@ -259,6 +259,7 @@ impl Pass<'_> {
         if let Some(stored) = self.unconfirmed_create(place)
             && !self.observation.foreign.contains_key(&stored.name)
             && !self.observation.unclear.contains(&stored.name)
+            && !self.observation.rescues.contains(&stored.name)
         {
             return Ok((stored.generation, stored.name.clone()));
         }
@@ -278,6 +279,7 @@ impl Pass<'_> {
             if !ours.any(|workload| workload.name == name)
                 && !self.observation.unclear.contains(&name)
                 && !self.observation.elsewhere.contains(&name)
+                && !self.observation.rescues.contains(&name)
             {
                 return Ok((generation, name));
             }

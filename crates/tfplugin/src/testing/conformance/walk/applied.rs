@@ -201,7 +201,8 @@ impl ResourceClient {
         if read.state.is_null() {
             return found(Rule::ReadLosesObject, String::new());
         }
-        compatible(&object.state, &read.state, Rule::ReadDrifts).map_err(|one| one.after(step))?;
+        compatible(&self.lasting(&object.state), &read.state, Rule::ReadDrifts)
+            .map_err(|one| one.after(step))?;
         if !object.private.is_empty() && read.private.is_empty() {
             return found(Rule::ReadLosesPrivate, String::new());
         }

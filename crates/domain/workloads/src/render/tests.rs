@@ -55,7 +55,7 @@ fn agents_get_an_identity_and_nothing_else_does() {
                 "environment.HOMELAB_FLEET_PROJECT=homelab",
                 "environment.HOMELAB_PROJECT=default",
                 "environment.HOMELAB_STORAGE_POOL=local",
-                "limits.memory=128MiB",
+                "limits.memory=256MiB",
                 "limits.processes=64",
             ][..],
         ),

@@ -156,7 +156,6 @@ fn edited(context: &Context) -> Result<()> {
     let app = App {
         min_healthy_time: "0s",
         more: r#"
-  stack      = homelab_stack.shop.name
   workload   = { environment = { TZ = "UTC" } }
   volumes    = { data = { path = "/data" } }
   on_destroy = { delete_volumes = true }

@@ -10,6 +10,7 @@ use super::capitalised;
 /// Returns the one-line summary of a refusal.
 pub(super) fn summary(doing: &str, name: &str, refusal: &Refusal) -> String {
     match refusal {
+        Refusal::OtherOwner if doing == "Creating" => format!("App {name} exists already"),
         Refusal::OtherOwner => {
             format!("App {name} exists already and belongs to another configuration")
         }
@@ -79,16 +80,15 @@ Refusal::ExecutedByAgent => {
 fn other_configuration(doing: &str, name: &str) -> String {
     let (replacing, forget) = match doing {
         "Creating" => (
-            "\n\nIf this configuration declares the name twice, remove one of the two resources. If you wanted to \
-             replace the app, remove `create_before_destroy` from the `lifecycle` of this resource and of the \
-             resources that depend on it.",
+            "If the plan replaces the app, remove `create_before_destroy` from the `lifecycle` of this resource and of the \
+             resources that depend on it. If this configuration declares the name twice, remove one of the two resources.\n\n",
             "",
         ),
         _ => ("", "  tofu state rm ADDRESS\n"),
     };
     format!(
-        "To manage the app here, import it (ADDRESS is the address of this resource), then apply again:\n\n{forget}  tofu import \
-         ADDRESS {name}\n\nOtherwise choose another name. Nothing was changed.{replacing}"
+        "{replacing}To take the app over from another state, import it (ADDRESS is the address of this resource), then apply \
+         again:\n\n{forget}  tofu import ADDRESS {name}\n\nOtherwise choose another name. Nothing was changed."
     )
 }
 

@@ -6,7 +6,6 @@ mod wanted;
 
 use core::time::Duration;
 
-use domain_fleet::store::entry::Refusal;
 use reconcile::app::{self, ApplyError, Destroyed};
 use reconcile::cluster::Cluster;
 use reconcile::context::Context;
@@ -77,9 +76,6 @@ pub(super) async fn create(
                 &app,
                 diagnose::created_in_part(&name, &error),
             )
-        }
-        Err(failed) if is_before_destroy(&name, &request.private, &failed.error) => {
-            fail(created_before_destroy(&name).into())
         }
         Err(failed) => fail(error_diagnostics("Creating", &name, &failed.error)),
     }
@@ -233,27 +229,6 @@ fn foreign_not_destroyed(name: &str) -> Diagnostic {
     Diagnostic::warning(format!("App {name} was not destroyed, because it belongs to another configuration"))
         .detail("Another configuration has created or imported this app since the last apply. The app keeps running, \
             but is no longer in this configuration's OpenTofu state.")
-}
-
-/// Whether the create has failed because of the app that it replaces. Only then does it have that app's private state.
-fn is_before_destroy(name: &str, private: &[u8], error: &Error) -> bool {
-    let replaced = Private::read(private).and_then(|private| private.spec);
-    replaced.is_some_and(|spec| spec.name == name)
-        && matches!(
-            error,
-            Error::Store(StoreError::Refused {
-                refusal: Refusal::OtherOwner,
-                ..
-            })
-        )
-}
-
-fn created_before_destroy(name: &str) -> Diagnostic {
-    Diagnostic::error(format!("App {name} can't be replaced with `create_before_destroy`")).detail(format!(
-        "The old and the new app would have one name. Nothing was changed. To restart it, run `homelabctl restart \
-         {name}`.\n\nTo replace the app, remove `create_before_destroy` from its `lifecycle`, and from that of each resource \
-         that depends on it."
-    ))
 }
 
 fn successor_refused(name: &str) -> Diagnostic {

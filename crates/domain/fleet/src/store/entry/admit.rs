@@ -8,7 +8,7 @@ use crate::observation::{Observation, Workload};
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// Another configuration has finished creating an app with this name.
-    #[error("an app of this name exists already and belongs to another configuration")]
+    #[error("an app of this name exists already and belongs to another resource")]
     OtherOwner,
     /// The app has no entry.
     #[error("no app of this name exists any more")]

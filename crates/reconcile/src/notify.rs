@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use domain_automation::notify::{Message, NOTIFY_TEST, Payload};
 use domain_fleet::store::notify::NotifyRecord;
-use domain_spec::agent::receiver::Receiver;
+use domain_spec::agent::receiver::{Format, Receiver};
 use domain_spec::app::secret::Secret;
 use incus::exec::exec_recorded;
 use incus::instance::Command;
@@ -56,13 +56,15 @@ pub async fn store(cluster: &Cluster, record: &NotifyRecord) -> Result<(), Error
     note::write(cluster, &(), record).await
 }
 
-/// Lets the acting agent send a test message, so that the test takes the way of real ones. Returns the agent's name.
-pub async fn request_test(cluster: &Cluster) -> Result<String, Error> {
+/// Lets the acting agent send a test message, so that the test takes the way of real ones. Returns the agent's name, and
+/// the format of the message.
+pub async fn request_test(cluster: &Cluster) -> Result<(String, Format), Error> {
     let snapshot = snapshot::read_basic(cluster).await?;
     let receiver = snapshot
         .fleet
         .agent_settings()
         .and_then(|settings| settings.receiver());
+    let format = receiver.as_ref().map_or(Format::Json, |one| one.format);
     let agent = match snapshot.acting(&cluster.project).filter(|_| receiver.is_some_and(|receiver| receiver.url.is_some())) {
         Some(Ok(agent)) => agent,
         Some(Err(finding)) => return Err(Error::refused(format!("{}. {}", finding.summary, finding.help))),
@@ -74,7 +76,7 @@ pub async fn request_test(cluster: &Cluster) -> Result<String, Error> {
     };
     let running = exec_recorded(&cluster.client, &cluster.project, &agent.name, &command);
     let reason = match timeout(TEST_TIMEOUT, running).await.ok().transpose()? {
-        Some(outcome) if outcome.return_code == 0 => return Ok(agent.name_and_member()),
+        Some(outcome) if outcome.return_code == 0 => return Ok((agent.name_and_member(), format)),
         Some(outcome) if outcome.return_code == NOT_FOUND => {
             "it is too old. Upgrade the agents".to_owned()
         }

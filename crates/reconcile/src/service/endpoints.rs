@@ -61,6 +61,7 @@ async fn check(address: Ipv4Addr, host: Ipv4Addr, ports: &[u16]) -> Option<Silen
             return Some(SilentEndpoint {
                 endpoint: SocketAddrV4::new(address, *ports.first()?),
                 is_refused,
+                needs_agent: address != host,
             });
         }
         sleep(PAUSE).await;

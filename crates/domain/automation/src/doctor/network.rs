@@ -25,6 +25,8 @@ pub struct SilentEndpoint {
     pub endpoint: SocketAddrV4,
     /// Whether a machine has refused the connection, as opposed to dropping it.
     pub is_refused: bool,
+    /// Whether this is a `service.address`, for which an agent must answer.
+    pub needs_agent: bool,
 }
 
 impl SilentEndpoint {
@@ -32,6 +34,9 @@ impl SilentEndpoint {
         let cause = if self.is_refused {
             "The connection was refused. Check that the program listens on the ports of `service`, and not only on 127.0.0.1. \
              A firewall on the member can also reject forwarded packets."
+        } else if self.needs_agent {
+            "An agent must answer for this address, and `homelabctl status` shows whether one does. If so, a firewall on the \
+             member probably drops forwarded packets."
         } else {
             "The member answers, but the connection gets no answer. A firewall on the member probably drops forwarded packets."
         };

@@ -28,7 +28,7 @@ pub(crate) struct Session {
     pub(crate) stacks: crate::resources::PlannedStacks,
     pub(crate) networks: crate::resources::PlannedNetworks,
     pub(crate) planned_members: crate::resources::PlannedMembers,
-    pub(crate) in_state: crate::resources::creates::InState,
+    pub(crate) in_state: crate::resources::creates::UnitsInState,
     pub(crate) strict: crate::strict::Strict,
     told: Mutex<BTreeSet<String>>,
 }

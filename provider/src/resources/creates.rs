@@ -12,9 +12,9 @@ use crate::session::Session;
 /// The apps and stacks of the state, as far as this process has seen them. OpenTofu plans a replacement like a new
 /// resource, but has shown the old one before.
 #[derive(Default)]
-pub(crate) struct InState(Mutex<BTreeSet<Unit>>);
+pub(crate) struct UnitsInState(Mutex<BTreeSet<Unit>>);
 
-impl InState {
+impl UnitsInState {
     /// `kind` is the variant of [`Unit`] for the resource.
     pub(super) fn add(&self, kind: fn(String) -> Unit, state: &Value) {
         let name = state.attr("name").as_str();

@@ -36,14 +36,14 @@ pub const MAX_DEFAULT_COPY: u64 = 1 << 30;
 
 /// Why an apply takes a snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Reason {
+pub enum SnapshotReason {
     Declared,
     /// `snapshot_before_upgrade` is unset.
     Default,
 }
 
 /// Returns why an apply must take a snapshot before it publishes `spec`.
-pub fn before_publish(spec: &AppSpec, before: &AppRecord, fleet: &Fleet) -> Option<Reason> {
+pub fn before_publish(spec: &AppSpec, before: &AppRecord, fleet: &Fleet) -> Option<SnapshotReason> {
     let old = before.last_good().filter(|_| !before.is_destroyed())?;
     let (protection, has_data) = match &spec.stack {
         Some(stack) => (
@@ -57,19 +57,19 @@ pub fn before_publish(spec: &AppSpec, before: &AppRecord, fleet: &Fleet) -> Opti
     };
     let setting = protection.and_then(|protection| protection.snapshot_before_upgrade);
     if old.keeps_root_disk() || setting == Some(true) {
-        return (old.unsized_hash() != spec.unsized_hash()).then_some(Reason::Declared);
+        return (old.unsized_hash() != spec.unsized_hash()).then_some(SnapshotReason::Declared);
     }
     (setting.is_none() && has_data && old.image.digest != spec.image.digest)
-        .then_some(Reason::Default)
+        .then_some(SnapshotReason::Default)
 }
 
 /// Returns why an apply must take a snapshot before it runs a job of `unit`.
-pub fn before_job(unit: &Unit, fleet: &Fleet) -> Option<Reason> {
+pub fn before_job(unit: &Unit, fleet: &Fleet) -> Option<SnapshotReason> {
     let is_single = |spec: &AppSpec| spec.replicas == Replicas::Count(1);
     match fleet.protection(unit)?.snapshot_before_upgrade {
-        Some(is_declared) => is_declared.then_some(Reason::Declared),
+        Some(is_declared) => is_declared.then_some(SnapshotReason::Declared),
         None => (matches!(unit, Unit::Stack(_)) || fleet.specs_of(unit).all(is_single))
-            .then_some(Reason::Default),
+            .then_some(SnapshotReason::Default),
     }
 }
 
@@ -83,7 +83,7 @@ pub fn too_large(unit: &Unit) -> String {
 }
 
 /// Returns the error of an apply whose snapshot has failed for this `cause`.
-pub fn failure(unit: &Unit, reason: Reason, cause: &str, facts: &Facts) -> String {
+pub fn failure(unit: &Unit, reason: SnapshotReason, cause: &str, facts: &Facts) -> String {
     let mut text = format!(
         "the snapshot of {unit} before the upgrade has failed, so nothing was changed: {cause}"
     );
@@ -94,7 +94,7 @@ pub fn failure(unit: &Unit, reason: Reason, cause: &str, facts: &Facts) -> Strin
             ". Ask an administrator to run `incus project set {project} restricted.snapshots=allow`"
         );
     }
-    if reason == Reason::Default {
+    if reason == SnapshotReason::Default {
         text += &format!(
             ". To go on without a way back, set `snapshot_before_upgrade = false` on {unit}"
         );

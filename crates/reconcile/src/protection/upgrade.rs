@@ -5,7 +5,7 @@ use domain_fleet::store::failed_upgrades::FailedUpgrades;
 use domain_fleet::store::{AppRecord, Fleet};
 use domain_fleet::unit::Unit;
 use domain_protection::snapshot::{FREEZE_TIMEOUT, must_wait};
-use domain_protection::upgrade::{self, MAX_DEFAULT_COPY, Reason};
+use domain_protection::upgrade::{self, MAX_DEFAULT_COPY, SnapshotReason};
 use domain_spec::app::AppSpec;
 use domain_workloads::rollout::PROBE_INTERVAL;
 use incus::operation::{self, Operation, Progress};
@@ -68,7 +68,7 @@ pub(crate) async fn before_first_edit(context: &Context, spec: &AppSpec) -> Resu
         context,
         &Unit::of(spec),
         &format!("{} {}", spec.name, record.revision()),
-        Reason::Declared,
+        SnapshotReason::Declared,
         |_| false,
     )
     .await
@@ -132,7 +132,7 @@ async fn take_snapshot(
     context: &Context,
     unit: &Unit,
     run: &str,
-    reason: Reason,
+    reason: SnapshotReason,
     is_needless: impl Fn(&Fleet) -> bool,
 ) -> Result<(), Error> {
     let subject = loop {
@@ -158,7 +158,7 @@ async fn take_snapshot(
             )
             .await?;
     };
-    if reason == Reason::Default {
+    if reason == SnapshotReason::Default {
         Box::pin(check_copy(&context.cluster, unit, &subject)).await?;
     }
     let point = subject.point(unit, PointKind::Upgrade);

@@ -41,10 +41,11 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "one_declaration_backs_up_all_and_a_new_cluster_restores_all",
         proves: "A stack and an app take their backup from one local value with the secrets file. A new server gets \
-                 their data back with one apply and `restore --all`, and its empty volumes displace no backup.",
+                 their data back with one apply and `restore --all`, and its empty volumes displace no backup. After \
+                 `stop --new`, no app runs before it has its data.",
         group: "data",
         needs: WITH_BACKUPS,
-        seconds: 150,
+        seconds: 210,
         tier: Tier::Scenarios,
         run: declared_once::run,
     },

@@ -61,6 +61,7 @@ fn in_apps(site: &Site, script: &str) -> Result<()> {
 pub(super) fn run(context: &Context) -> Result<()> {
     let project = context.file("once.tar").display().to_string();
     back_up(context, &project).context("on the first server")?;
+    restore_before_start(context, &project).context("in a drill")?;
     restore(context, &project).context("on the new server")
 }
 
@@ -122,4 +123,23 @@ fn restore(context: &Context, project: &str) -> Result<()> {
         "{printed}"
     );
     site.workspace.expect_empty_plan().map(drop)
+}
+
+/// Follows the manual, by which no app runs before it has its data.
+fn restore_before_start(context: &Context, project: &str) -> Result<()> {
+    let (site, _mirror, _s3) = up(context, "once-drill")?;
+    site.workspace
+        .shell(&format!("tar xf {project}"))?
+        .succeeded()?;
+    let units = ["--stack wiki", "db"];
+    for unit in units {
+        site.ctl(&format!("stop --new {unit}"))?;
+    }
+    site.deploy(&hcl("2d"))?;
+    site.ctl("restore --all --yes")?;
+    ensure!(in_apps(&site, "true").is_err(), "the apps have started");
+    for unit in units {
+        site.ctl(&format!("start {unit}"))?;
+    }
+    in_apps(&site, "read -r note </data/note && [ $note = $app ]")
 }

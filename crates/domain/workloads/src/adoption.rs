@@ -257,6 +257,7 @@ pub fn forecast(
     for (place, one) in places.into_iter().zip(found) {
         lines.push(plan_line(&place, &one.name));
         after.foreign.remove(&one.name);
+        after.adopted.insert(one.name.clone());
         after.workloads.retain(|workload| workload.name != one.name);
         let workload = workload(spec, one, place, healthy_since(spec, now));
         after.workloads.push(workload);

@@ -141,7 +141,7 @@ async fn another_configuration_leaves_the_move_of_a_stack_alone() {
         };
         let failed = Box::pin(stack::apply(&site.person(), &wanted)).await;
         let error = failed.expect_err("a refusal").error.to_string();
-        assert!(error.contains("another resource"), "{error}");
+        assert!(error.contains("another configuration"), "{error}");
         assert_eq!(site.fleet().await.moves, before);
     }
 }

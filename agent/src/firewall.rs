@@ -193,6 +193,8 @@ impl Watcher {
                 || probe::is_refused(self.subnets.gateway(&observed.own_bridge), *port).await;
         }
         if self.loads.is_due(is_missing, self.started_at.elapsed()) {
+            // A flush has removed the rules of Incus too.
+            self.next_nat_probe = Instant::now();
             tracing::info!("loading the firewall rules for private networks and services");
             if let Err(error) = Box::pin(reload::tables(&observed.cluster, &observed.own)).await {
                 tracing::warn!("could not load those rules: {}", error.describe());

@@ -36,10 +36,11 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_flushed_isolation_is_reported_and_loaded_again",
-        proves: "After a flush, `status` calls an isolated stack unchecked without an agent, and open with one. The agent closes it, and restarts no app.",
+        proves: "An isolated stack stays closed after a flush. Without owned tables, `status` calls it unchecked without an agent, and open \
+                 with one. The agent closes it, and restarts no app.",
         group: "agent",
         needs: &[Need::Incus7],
-        seconds: 130,
+        seconds: 110,
         tier: Tier::Test,
         run: firewall::isolation,
     },

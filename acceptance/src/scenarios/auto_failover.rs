@@ -35,6 +35,15 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: cables::pulled,
     },
     Scenario {
+        name: "a_flush_of_nftables_never_gives_two_writers",
+        proves: "The lease cuts the old database off, although somebody flushes nftables before and after its cable is pulled.",
+        group: GROUP,
+        needs: NEEDS,
+        seconds: 180,
+        tier: Tier::Scenarios,
+        run: cables::flushed,
+    },
+    Scenario {
         name: "https_survives_a_power_cut_and_a_reboot_of_each_member",
         proves: "After a power cut of each member, also of the database leader with the acting agent, HTTPS answers with the \
                  same certificate and without a command. `reboot --all` loses no confirmed write.",

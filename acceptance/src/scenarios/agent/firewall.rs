@@ -1,21 +1,37 @@
 //! Flushes nftables under running apps.
 
 use std::collections::BTreeSet;
+use std::fs;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 
 use super::site::{Site, quick_agent, web};
 use crate::lab::{Incus, Lab, NETWORK, VERSION_1};
+use crate::process::{self, tool};
 use crate::scenario::Context;
+use crate::scenarios::exec_in;
 
 const STACK: &str =
     "resource \"homelab_stack\" \"money\" {\n  name     = \"money\"\n  isolated = true\n}\n";
 
 pub(super) fn isolation(context: &Context) -> Result<()> {
     let stack = STACK.to_owned() + &web(1, VERSION_1, "  stack = homelab_stack.money.name\n");
+    let stack = stack + &web(1, VERSION_1, "").replace("\"web\"", "\"other\"");
     let site = Site::new(context, Lab::up_with("flush-stack", 1, Incus::V7)?, &stack)?;
     let process = site.observer.pid("web-g0")?;
+    let state = site.observer.instance_state("web-g0")?;
+    let address = state["network"]["eth0"]["addresses"][0]["address"].as_str();
+    let probe = format!(
+        "busybox ping -c 1 -W 3 {}",
+        address.context("web has no address")?
+    );
+    let is_open = || exec_in(&site.observer, "other-g0", &probe).is_ok();
     let mut table = flush(&site)?;
+    ensure!(!is_open(), "the flush has opened the stack");
+    // A member with an older nft has no owned tables.
+    end_owner(&site)?;
+    flush(&site)?;
+    ensure!(is_open(), "the probe can't reach an open stack");
     table.retain(|line| line.contains("@own") || line.contains("@api"));
     ensure!(!table.is_empty(), "the stack had no rules");
     let expect_status = |is_fine: bool, text: &str| {
@@ -35,7 +51,9 @@ pub(super) fn isolation(context: &Context) -> Result<()> {
     site.deploy(&(stack + &quick_agent()))?;
     expect_rules(&site, &table)?;
     site.ctl("hold agent")?;
-    let flushed = flush(&site)?;
+    let flushed = rules(&site)?;
+    end_owner(&site)?;
+    flush(&site)?;
     site.reports("App web is not isolated")?;
     expect_status(false, "App web is not isolated")?;
     site.ctl("unhold agent")?;
@@ -106,6 +124,21 @@ fn rules(site: &Site) -> Result<BTreeSet<String>> {
         .filter(is_rule)
         .map(str::to_owned)
         .collect())
+}
+
+/// Ends the member's process that owns tables.
+fn end_owner(site: &Site) -> Result<()> {
+    let pids = process::run(&mut tool(
+        "ip",
+        &["netns", "pids", site.lab.first().namespace()],
+    ))?;
+    let is_owner = |pid: &u32| {
+        fs::read_to_string(format!("/proc/{pid}/cmdline"))
+            .is_ok_and(|line| line.ends_with("/nft\0-i\0"))
+    };
+    let owners = Vec::from_iter(pids.lines().flat_map(str::parse).filter(is_owner));
+    ensure!(owners.len() == 1, "the member has the owners {owners:?}");
+    process::kill_and_wait(&owners)
 }
 
 /// Returns the rules that were there.

@@ -17,10 +17,18 @@ enum Return {
     AfterSeconds(u64),
     /// When the apps answer from other members, and at least after these seconds.
     AfterFailover(u64),
+    /// Like `AfterFailover`, and somebody flushes the member's nftables before and after the cable is pulled.
+    WithFlushes,
 }
 
 pub(super) fn pulled(context: &Context) -> Result<()> {
     Site::up(context, "auto", &[DB])?.run(&fleet::small(AUTO), expect_failover)
+}
+
+pub(super) fn flushed(context: &Context) -> Result<()> {
+    Site::up(context, "auto-flush", &[DB])?.run(&fleet::small(AUTO), |site| {
+        pull(site, &site.checkpoint()?, Return::WithFlushes).map(drop)
+    })
 }
 
 /// Pulls the cable of [`HOME`] until [`DB`] has failed over.
@@ -50,13 +58,22 @@ pub(super) fn returning(context: &Context) -> Result<()> {
 fn pull(site: &Site, before: &Checkpoint, when: Return) -> Result<Checkpoint> {
     let home = &before[&DB].workload.location;
     let member = site.lab.member(home)?;
+    let flush = || match when {
+        Return::WithFlushes => member.run(&["nft", "flush ruleset"], "").map(drop),
+        Return::AfterSeconds(_) | Return::AfterFailover(_) => Ok(()),
+    };
+    flush()?;
     let pulled_at = site.pull_cable(member)?;
-    let (Return::AfterSeconds(seconds) | Return::AfterFailover(seconds)) = when;
-    if let Return::AfterFailover(_) = when {
+    let seconds = match when {
+        Return::AfterSeconds(seconds) | Return::AfterFailover(seconds) => seconds,
+        Return::WithFlushes => 60,
+    };
+    if !matches!(when, Return::AfterSeconds(_)) {
         let outage = site.wait_for_answers(pulled_at)?;
         site.journal
             .note(&format!("db answers the LAN after {:.1?}.", outage.db));
     }
+    flush()?;
     sleep((pulled_at + Duration::from_secs(seconds)).saturating_sub(now()));
     // Without such a write, the client on the member could show no second writer.
     let has_written = site.with_writes(DB, |writes| writes.first_after(home, pulled_at).is_some());

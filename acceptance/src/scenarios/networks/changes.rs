@@ -98,13 +98,14 @@ fn flush(site: &Site) -> Result<()> {
         member.run(&["nft", "flush ruleset"], "")?;
     }
     let since = Instant::now();
+    table::expect_no_tunnel_from(site, &site.lan()?)?;
     for member in members {
-        eventually("the agent guards the tunnel again", || {
+        eventually("the agent has loaded its tables again", || {
             member.run(&["nft", "list table inet homelab-private"], "")
         })?;
     }
     site.note(&format!(
-        "the tunnels are guarded {:.1?} after the flush",
+        "the tables are back {:.1?} after the flush",
         since.elapsed()
     ));
     sleep(REPAIR_TIME);

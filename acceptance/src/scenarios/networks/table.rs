@@ -101,17 +101,12 @@ pub(super) fn expect_no_tunnel_from(site: &Site, host: &Path) -> Result<()> {
 /// The control: the LAN host's VXLAN device works once the broker's member lists that host as a member.
 pub(super) fn expect_tunnel_from_listed_host(site: &Site) -> Result<()> {
     let member = site.app("broker")?.member;
+    // Only the member's `nft -i` may change the owned table.
     let list = |verb| {
-        member.run(
-            &[
-                "nft",
-                verb,
-                "element inet homelab-private members {",
-                OPERATOR,
-                "}",
-            ],
-            "",
-        )
+        let line = |table| format!("{verb} element inet {table} members {{ {OPERATOR} }}");
+        let (ordinary, owned) = (line("homelab-private"), line("homelab-private-owned"));
+        let script = format!("nft '{ordinary}' && echo '{owned}' >/run/homelab-nft && sleep 1");
+        member.run(&["sh", "-c", &script], "")
     };
     list("add")?;
     let is_reached = tunnel_reaches_broker(site, &site.lan()?);

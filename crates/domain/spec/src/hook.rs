@@ -46,6 +46,7 @@ impl Script {
     pub const UNMOUNT_SHARES: Self = Self(include_str!("hook/unmount_shares.sh"));
     pub const LOAD_RULES: Self = Self(include_str!("hook/load_rules.sh"));
     pub const TRY_RULES: Self = Self(include_str!("hook/try_rules.sh"));
+    pub const OWN_RULES: Self = Self(include_str!("hook/own_rules.sh"));
     pub const CONNECT_MEMBERS: Self = Self(include_str!("hook/connect_members.sh"));
     pub const SEND_HEARTBEATS: Self = Self(include_str!("hook/send_heartbeats.sh"));
     pub const DELETE_TUNNEL: Self = Self(include_str!("hook/delete_tunnel.sh"));

@@ -11,6 +11,9 @@ use domain_spec::service::stable_hash;
 /// Without this setting, a workload could leave its guard by sending from another MAC address.
 const MAC_FILTERING: &str = "security.mac_filtering";
 
+const TABLE: &str = include_str!("lease.nft");
+const OWNED_TABLE: &str = include_str!("lease_owned.nft");
+
 /// The folder on the member with the [`folder`] of each fleet. Only root may enter it.
 const FOLDERS: &str = "/run/homelab-lease";
 
@@ -66,10 +69,14 @@ pub fn for_workload(config: &BTreeMap<String, String>, devices: &Devices) -> Res
         }
     }
     let macs = || nics.hwaddrs().iter();
-    let guards = macs().map(|mac| format!(" add element bridge homelab guarded {{ {mac} }};"));
-    let rules = one_line(include_str!("lease.nft")) + &String::from_iter(guards);
+    let guarding = |text, table| {
+        let guards = macs().map(|mac| format!(" add element bridge {table} guarded {{ {mac} }};"));
+        one_line(text) + &String::from_iter(guards)
+    };
     let hook = Hook::marked(Mark::LEASE, macs().map(ToString::to_string))
-        .set("rules", &rules)
+        .set("owned", &guarding(OWNED_TABLE, "homelab-owned"))
+        .run(Script::OWN_RULES)
+        .set("rules", &guarding(TABLE, "homelab"))
         .run(Script::LOAD_RULES);
     Ok(Patch {
         devices: filtered,
@@ -86,8 +93,10 @@ pub fn for_agent(
 ) -> Result<Patch, String> {
     check_autorestart(config)?;
     let folder = folder(fleet_project);
-    let [lease, reset] = [include_str!("lease.nft"), include_str!("reset.nft")].map(one_line);
+    let [lease, reset] = [TABLE, include_str!("reset.nft")].map(one_line);
     let hook = Hook::marked(Mark::LEASE, [])
+        .set("owned", &one_line(OWNED_TABLE))
+        .run(Script::OWN_RULES)
         .set("folder", &folder)
         .set("errors", ERROR_FILE)
         .set("table", &lease)
@@ -197,15 +206,18 @@ mod tests {
 
     #[test]
     fn the_table_has_the_times_of_the_protocol_and_fits_between_quotes() {
-        let table = one_line(include_str!("lease.nft"));
+        let tables = [TABLE, OWNED_TABLE].map(one_line);
         for (set, time) in [("tickets", TICKET_TIME), ("leased", LEASE_TIME)] {
             let declared = format!(
                 "set {set} {{ type ether_addr; flags dynamic,timeout; timeout {}s;",
                 time.as_secs()
             );
-            assert!(table.contains(&declared), "{declared}");
+            assert!(
+                tables.iter().all(|table| table.contains(&declared)),
+                "{declared}"
+            );
         }
-        let both = table + &one_line(include_str!("reset.nft"));
+        let both = tables.concat() + &one_line(include_str!("reset.nft"));
         assert!(!both.contains(['\'', '"', '$', '`', '\\', '#']), "{both}");
     }
 }

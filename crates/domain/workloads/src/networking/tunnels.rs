@@ -83,7 +83,15 @@ impl Tunnels {
                 members.join(", ")
             );
         }
+        let owned = rules
+            .replace(
+                "homelab-private {",
+                "homelab-private { flags owner, persist;",
+            )
+            .replace("homelab-private", "homelab-private-owned");
         Hook::marked(Mark::PRIVATE, tunnels.iter().chain(&members).cloned())
+            .set("owned", &owned)
+            .run(Script::OWN_RULES)
             .set("rules", &rules)
             .set("tunnels", &tunnels.join(" "))
             .set("members", &members.join(" "))
@@ -182,4 +190,6 @@ pub fn removal_hook(bridge: &str) -> Hook {
     Hook::new(Event::PreStart)
         .set("tunnel", &device(bridge))
         .run(Script::DELETE_TUNNEL)
+        .set("owned", "delete table inet homelab-private-owned;")
+        .run(Script::OWN_RULES)
 }

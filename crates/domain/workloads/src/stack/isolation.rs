@@ -32,25 +32,27 @@ type Config = BTreeMap<String, String>;
 
 /// Returns the line of `raw.lxc` that loads the firewall. The start fails if nft does.
 pub(crate) fn hook(bridge: &str, api_ports: &BTreeSet<u16>) -> String {
-    let hook = Hook::new(Event::PreStart).set("rules", &rules([bridge], api_ports));
+    let hook = with_rules(Hook::new(Event::PreStart), &[bridge], api_ports);
     hook.run(Script::LOAD_RULES).to_string()
 }
 
-/// Returns the commands of nft that load the firewall for the stacks with these bridges.
-pub fn rules<'a>(bridges: impl IntoIterator<Item = &'a str>, api_ports: &BTreeSet<u16>) -> String {
-    let own = Vec::from_iter(
-        bridges
-            .into_iter()
-            .map(|bridge| format!("{bridge} . {bridge}")),
-    )
-    .join(", ");
+/// Makes `hook` load the owned table for the stacks with these bridges. Sets `$rules` to the ordinary table.
+pub fn with_rules(hook: Hook, bridges: &[&str], api_ports: &BTreeSet<u16>) -> Hook {
+    let own = Vec::from_iter(bridges.iter().map(|bridge| format!("{bridge} . {bridge}")));
     let ports = api_ports.iter().chain([&API_PORT]).collect::<BTreeSet<_>>();
     let ports = Vec::from_iter(ports.iter().map(ToString::to_string)).join(", ");
-    let (table, add) = (
-        one_line(include_str!("isolation.nft")),
-        "add element inet homelab-isolation",
-    );
-    format!("{table} {add} own {{ {own} }}; {add} api {{ {ports} }};")
+    let (own, bridges) = (own.join(", "), bridges.join(", "));
+    let rules = |text, table| {
+        let (text, add) = (one_line(text), format!("add element inet {table}"));
+        format!("{text} {add} own {{ {own} }}; {add} api {{ {ports} }};")
+    };
+    let ordinary = rules(include_str!("isolation.nft"), "homelab-isolation");
+    let table = "homelab-isolation-owned";
+    let owned = rules(include_str!("isolation_owned.nft"), table);
+    let owned = format!("{owned} add element inet {table} bridges {{ {bridges} }};");
+    hook.set("owned", &owned)
+        .run(Script::OWN_RULES)
+        .set("rules", &ordinary)
 }
 
 /// Returns the change of a stack's bridge that makes its DNS server answer for `names`; `None` if it does.

@@ -32,9 +32,8 @@ pub fn agent_hook(
     api_ports: &BTreeSet<u16>,
 ) -> Result<Patch, String> {
     check_autorestart(config)?;
-    let rules = isolation::rules(bridges.iter().map(String::as_str), api_ports);
-    let hook = Hook::marked(Mark::ISOLATION, [])
-        .set("rules", &rules)
+    let bridges = Vec::from_iter(bridges.iter().map(String::as_str));
+    let hook = isolation::with_rules(Hook::marked(Mark::ISOLATION, []), &bridges, api_ports)
         .run(Script::TRY_RULES)
         .to_string();
     let before = config.get(raw_lxc::KEY).map_or("", String::as_str);

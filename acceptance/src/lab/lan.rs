@@ -55,7 +55,7 @@ impl Lab {
         // The DHCP client of an OCI container refuses a lease without a router.
         let config = format!(
             "start 10.99.0.100\nend 10.99.0.199\ninterface eth0\nlease_file {folder}/leases\npidfile {folder}/pid\n\
-             opt subnet 255.255.255.0\nopt router 10.99.0.1\nopt dns 10.99.0.1\nopt lease 3600\n{more}"
+             opt subnet 255.255.255.0\nopt router 10.99.0.1\nopt dns 10.99.0.1\n{more}\nopt lease 3600\n"
         );
         let file = place.directory.join("udhcpd.conf");
         fs::write(&file, config)?;

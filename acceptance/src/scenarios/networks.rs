@@ -71,10 +71,11 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_lan_app_gets_its_address_from_a_late_router",
-        proves: "An app keeps its DHCP address through an upgrade, and gets it again if the router boots 40 s after it.",
+        proves: "An app keeps its DHCP address through an upgrade, and gets it again if the router boots 40 s after it. \
+                 It gets a new lease after a missed renewal.",
         group: GROUP,
         needs: &[Need::Images],
-        seconds: 100,
+        seconds: 260,
         tier: Tier::Scenarios,
         run: dhcp::run,
     },

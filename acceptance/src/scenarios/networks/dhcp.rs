@@ -3,7 +3,7 @@
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 
 use super::site::{QUICK, Site, eventually, workload};
 use crate::lab::{Incus, Lab};
@@ -12,6 +12,8 @@ use crate::scenarios::service::client::Client;
 
 /// Incus's DHCP client gives up sooner.
 const ROUTER_DELAY: Duration = Duration::from_secs(40);
+
+const SHORT_LEASE: &str = "min_lease 20\nopt lease 20\n";
 
 fn hcl(tag: &str) -> String {
     let idle = workload("sleep 1d");
@@ -55,7 +57,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
         );
 
         // It has lost its leases, but derives an address from the MAC address.
-        let _router = site.lab.dhcp_server()?;
+        let router = site.lab.dhcp_server_with(SHORT_LEASE)?;
         let since = Instant::now();
         eventually("the app answers", || {
             client.get_within("/id", Duration::from_secs(1))
@@ -67,6 +69,26 @@ pub(super) fn run(context: &Context) -> Result<()> {
         ensure!(site.app("hub")?.pid == hub.pid, "the app has restarted");
         hub.sh("ip route | grep default; grep nameserver /etc/resolv.conf")?;
         site.sh("$CTL ps")?.says(&address.to_string())?;
+
+        site.note("missing a renewal");
+        drop(router);
+        let log = format!(
+            "cat {}/logs/{}/forknet-dhcp.log",
+            site.lab.first().directory().display(),
+            site.observer.only_workload("hub")?.name
+        );
+        let has_logged = |text: &str| site.sh(&log)?.says(text).map(drop);
+        eventually("a new client finds no router", || {
+            has_logged("No DHCPv4 server responded")
+        })?;
+        client.get("/id").context("without a router")?;
+        let _router = site.lab.dhcp_server_with(SHORT_LEASE)?;
+        sleep(ROUTER_DELAY + ROUTER_DELAY);
+        site.sh(&log)?
+            .says("running dhcp")?
+            .says_not("iving up on DHCPv4")?;
+        client.get("/id").context("with a new lease")?;
+        hub.sh("ip route | grep default")?;
         site.workspace.destroy_after_empty_plan()
     })
 }

@@ -141,13 +141,14 @@ async fn set_port(cluster: &Cluster, own: &Workload, port: Option<u16>) -> Resul
     };
     let (listen, connect) = (
         format!("tcp:0.0.0.0:{port}"),
-        format!("unix:@{}", process::SOCKET),
+        format!("tcp:{}", process::ADDRESS),
     );
     let device = [
         ("type", "proxy"),
         ("bind", "host"),
         ("listen", &listen),
         ("connect", &connect),
+        ("proxy_protocol", "true"),
     ];
     Ok(devices::add(cluster, own, STATUS_DEVICE, &device).await?)
 }

@@ -74,10 +74,9 @@ fn visits(context: &Context) -> Result<()> {
             .incoming()
             .try_for_each(|visitor| send_file(&visitor?, &file))
     });
-    let visit = |connect: &dyn Fn() -> Result<UnixStream>| {
+    let visit = |ask: &dyn Fn() -> Result<Vec<u8>>| {
         let since = Instant::now();
-        let (_, body) = http::ask(connect()?, ("GET", "/"), &[], &[])?;
-        ensure!(body.len() > page.len() * 9 / 10, "the page is incomplete");
+        ensure!(ask()?.len() > page.len() * 9 / 10, "the page is incomplete");
         Ok(since.elapsed())
     };
     // After a pause of over a second, the server renders the page again.
@@ -86,9 +85,13 @@ fn visits(context: &Context) -> Result<()> {
             let (mut ours, mut peer) = (Vec::new(), Vec::new());
             for _ in 0..rounds {
                 sleep(Duration::from_millis(pause / 2));
-                ours.push(visit(&connect)?);
+                ours.push(visit(&|| {
+                    Ok(http::ask(connect()?, ("GET", "/"), &[], &[])?.1)
+                })?);
                 sleep(Duration::from_millis(pause / 2));
-                peer.push(visit(&|| Ok(UnixStream::connect(&socket)?))?);
+                peer.push(visit(&|| {
+                    Ok(http::ask(UnixStream::connect(&socket)?, ("GET", "/"), &[], &[])?.1)
+                })?);
             }
             Ok((median(ours), median(peer)))
         })?;

@@ -9,7 +9,7 @@ use std::{fs, io};
 use rustix::process::{Resource, Rlimit, setrlimit};
 use status::Server;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
-use tokio::net::UnixListener;
+use tokio::net::TcpListener;
 use tokio::net::unix::pipe;
 use tokio::process::{Child, Command};
 use tokio::time::sleep;
@@ -17,8 +17,8 @@ use tokio::time::sleep;
 /// The name under which the agent's program serves the page.
 pub const STATUS_PAGE: &str = "status-page";
 
-/// The name of the abstract socket that the member's port leads to.
-pub(super) const SOCKET: &str = "homelab-status";
+/// The address in the agent's container that the member's port leads to.
+pub(super) const ADDRESS: &str = "127.0.0.1:9440";
 
 /// The user and group `nobody`.
 const NOBODY: u32 = 65534;
@@ -33,6 +33,7 @@ const LIMITS: [(Resource, u64); 3] = [
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 pub(super) fn spawn() -> io::Result<Child> {
+    crate::netlink::up("lo")?;
     let mut command = Command::new("/proc/self/exe");
     command
         .arg0(STATUS_PAGE)
@@ -58,7 +59,7 @@ pub async fn serve_page() -> io::Result<()> {
     rustix::thread::set_no_new_privs(true)?;
     // If the container runs out of memory, the kernel ends this process, and not the agent.
     fs::write("/proc/self/oom_score_adj", "1000")?;
-    let listener = UnixListener::bind(format!("\0{SOCKET}"))?;
+    let listener = TcpListener::bind(ADDRESS).await?;
     let input = pipe::Receiver::from_owned_fd(io::stdin().as_fd().try_clone_to_owned()?)?;
     let (server, mut lines) = (Server::default(), BufReader::new(input).lines());
     loop {

@@ -2,6 +2,7 @@
 
 mod host;
 mod routes;
+mod sender;
 #[cfg(test)]
 mod tests;
 
@@ -16,7 +17,7 @@ use http::header::CONNECTION;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
-use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWrite, BufReader};
 use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 use tokio::time::timeout;
@@ -46,6 +47,7 @@ impl Server {
     }
 
     /// Serves one connection in a new task. At the limit, closes the oldest one, so that slow visitors can't block others.
+    /// The connection begins with the line of the PROXY protocol.
     pub fn serve(&self, connection: impl AsyncRead + AsyncWrite + Send + Unpin + 'static) {
         let mut connections = lock(&self.connections);
         connections.retain(|task| !task.is_finished());
@@ -60,6 +62,12 @@ impl Server {
 }
 
 async fn answer(routes: Arc<Mutex<Routes>>, stream: impl AsyncRead + AsyncWrite + Unpin) {
+    let (mut stream, mut line) = (BufReader::new(stream), String::new());
+    let mut head = (&mut stream).take(sender::MAX_LINE_BYTES);
+    let _ = timeout(REQUEST_TIMEOUT, head.read_line(&mut line)).await;
+    if !sender::is_private(&line) {
+        return;
+    }
     let requests = AtomicUsize::new(0);
     let requested = Notify::new();
     let service = service_fn(|request| {

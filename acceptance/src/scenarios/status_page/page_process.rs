@@ -2,9 +2,7 @@
 
 use std::io::{self, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
-use std::os::linux::net::SocketAddrExt;
 use std::os::unix::fs::symlink;
-use std::os::unix::net::{SocketAddr, UnixStream};
 use std::process::{Child, Stdio};
 use std::thread;
 
@@ -23,11 +21,12 @@ pub(crate) struct PageProcess {
     child: Child,
 }
 
-/// Connects to the abstract socket of the server in this thread's network namespace.
-pub(crate) fn connect() -> Result<UnixStream> {
-    Ok(UnixStream::connect_addr(&SocketAddr::from_abstract_name(
-        "homelab-status",
-    )?)?)
+/// Connects to the server in this thread's network namespace, as Incus does for a visitor from the LAN.
+pub(crate) fn connect() -> Result<TcpStream> {
+    let mut stream = TcpStream::connect("127.0.0.1:9440")?;
+    stream.set_nodelay(true)?;
+    stream.write_all(b"PROXY TCP4 10.0.0.2 10.0.0.1 50000 9440\r\n")?;
+    Ok(stream)
 }
 
 impl PageProcess {
@@ -47,7 +46,11 @@ impl PageProcess {
         let process = PageProcess { child };
         wait_until("the page's process listens", TIMEOUT, || {
             let name = std::fs::read_to_string(format!("/proc/{}/comm", process.pid()))?;
-            Ok(name == "status-page\n" && process.inside(connect).is_ok())
+            let listens = || {
+                crate::process::run(&mut tool("ip", &["link", "set", "lo", "up"]))?;
+                connect()
+            };
+            Ok(name == "status-page\n" && process.inside(listens).is_ok())
         })?;
         Ok(process)
     }
@@ -94,7 +97,7 @@ impl PageProcess {
 }
 
 /// Copies both directions until one side closes. The other side reports any error.
-fn forward(visitor: &TcpStream, server: &UnixStream) {
+fn forward(visitor: &TcpStream, server: &TcpStream) {
     thread::scope(|scope| {
         scope.spawn(|| {
             let _ = io::copy(&mut &*visitor, &mut &*server);

@@ -17,7 +17,7 @@ async fn connect(server: &Server, capacity: usize, text: &str) -> DuplexStream {
     let (mut visitor, connection) = duplex(capacity);
     server.serve(connection);
     visitor
-        .write_all(text.as_bytes())
+        .write_all(format!("PROXY TCP4 10.0.0.2 10.0.0.1 50000 9440\r\n{text}").as_bytes())
         .await
         .expect("an open connection");
     visitor
@@ -153,4 +153,16 @@ async fn a_new_visitor_displaces_only_the_oldest_one() {
     assert_eq!(start.elapsed(), Duration::ZERO);
     read_until_closed(idle.remove(0)).await;
     assert_eq!(start.elapsed(), REQUEST_TIMEOUT);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_visitor_from_the_internet_gets_no_answer() {
+    let (mut visitor, connection) = duplex(1 << 20);
+    Server::default().serve(connection);
+    let text = format!("PROXY TCP4 203.0.113.7 10.0.0.1 50000 9440\r\n{KEEP_ALIVE}");
+    visitor
+        .write_all(text.as_bytes())
+        .await
+        .expect("an open connection");
+    assert_eq!(read_until_closed(visitor).await, "");
 }

@@ -1,4 +1,4 @@
-//! Makes a member resemble IncusOS, as its source describes it: the layout of its network, no `br_netfilter`, and a
+//! Makes a member resemble IncusOS, as its source and one real boot show it: the layout of its network, no `br_netfilter`, and a
 //! stand-in for its API. The real Incus believes it. Nothing else of IncusOS is imitated.
 
 mod api;
@@ -21,6 +21,9 @@ pub use api::serve;
 
 /// The name of the interface in the seed. IncusOS gives this name to a bridge, and the address to the veth `_vuplink`.
 const BRIDGE: &str = "uplink";
+
+/// IncusOS gives the bridge and its ports the highest MTU of the NIC. Only the veth with the address has that of the LAN.
+const MAX_MTU: u32 = 9000;
 
 /// IncusOS routes nothing from one of its interfaces to another.
 const FIREWALL: &str = "table inet incus-osd {
@@ -59,8 +62,8 @@ pub(super) fn lay_out_network(place: &Host) -> Result<()> {
             "address flush dev eth0",
             "link set eth0 down",
             &format!("link set eth0 name {nic}"),
-            &format!("link add name {BRIDGE} type bridge"),
-            &format!("link set {nic} master {BRIDGE} up"),
+            &format!("link add name {BRIDGE} mtu {MAX_MTU} type bridge"),
+            &format!("link set {nic} mtu {MAX_MTU} master {BRIDGE} up"),
             &format!("link set {BRIDGE} up"),
         ],
     )?;
@@ -97,7 +100,7 @@ fn add_veth(place: &Host) -> Result<()> {
                 "link add _v{BRIDGE} address {} type veth peer name {peer}",
                 hwaddr(address)
             ),
-            &format!("link set {peer} master {BRIDGE} up"),
+            &format!("link set {peer} mtu {MAX_MTU} master {BRIDGE} up"),
             &format!("address add {address}/24 dev _v{BRIDGE}"),
             &format!("link set _v{BRIDGE} up"),
         ],

@@ -69,7 +69,16 @@ impl Api<'_> {
             words.next().unwrap_or_default(),
             words.next().unwrap_or_default(),
         );
-        let (status, body) = match self.handle(method, path, &body) {
+        let is_refused =
+            method == "PUT" && path.ends_with("/fallback-listener") && trusts_nobody(&body);
+        let (status, body) = match (!is_refused)
+            .then(|| self.handle(method, path, &body))
+            .flatten()
+        {
+            None if is_refused => (
+                "400 Bad Request",
+                json!({ "type": "error", "error": "at least one trusted client TLS certificate must be defined", "error_code": 400 }),
+            ),
             Some(metadata) => (
                 "200 OK",
                 json!({ "type": "sync", "status": "Success", "status_code": 200, "metadata": metadata }),
@@ -120,13 +129,13 @@ impl Api<'_> {
             || self.folder.with_extension(UPDATE_FAILS).exists();
         Some(match path {
             "/1.0" => json!({ "environment": {
-                "hostname": "lab", "os_name": "IncusOS", "os_version": VERSIONS[0], "os_version_next": VERSIONS[usize::from(has_newer)],
+                "hostname": "lab", "os_name": "IncusOS", "os_version": VERSIONS[0], "os_version_next": if has_newer { VERSIONS[1] } else { "" },
                 "system_is_ready": true,
                 "uptime": self.booted_at.elapsed().as_secs(),
             } }),
             "/1.0/applications" => json!(["/os/1.0/applications/incus-lts-7.0"]),
             "/1.0/applications/incus-lts-7.0" => {
-                json!({ "config": {}, "state": { "initialized": true, "version": "7.0" } })
+                json!({ "config": {}, "state": { "initialized": true, "version": VERSIONS[0], "friendly_version": format!("7.0.2 [{}]", VERSIONS[0]) } })
             }
             _ => return None,
         })
@@ -143,6 +152,7 @@ impl Api<'_> {
                 "config": { "encryption_recovery_keys": [format!("disk-key-of-{address}")] },
                 "state": {
                     "encryption_recovery_keys_retrieved": self.folder.with_extension(KEYS_RETRIEVED).exists(),
+                    "drive_recovery_keys": {}, "encrypted_volumes": [{ "volume": "root", "state": "unlocked (TPM)" }], "tpm_status": "ok",
                     "pool_recovery_keys": { "local": format!("pool-key-of-{address}") },
                 },
             }),
@@ -150,9 +160,12 @@ impl Api<'_> {
                 "config": { "auto_reboot": false, "channel": "stable", "check_frequency": "6h" },
                 "state": { "needs_reboot": self.folder.join(UPDATE_STAGED).exists() },
             }),
-            // Our seeds name no roles, and IncusOS then adds these two. Incus lists no interface without `instances`.
+            // Our seeds name these two roles. Incus lists no interface without `instances`.
             "network" => json!({
-                "config": { "interfaces": [{ "name": BRIDGE, "hwaddr": hwaddr, "addresses": [format!("{address}/24")] }] },
+                "config": {
+                    "dns": {}, "time": { "timezone": "UTC" },
+                    "interfaces": [{ "name": BRIDGE, "hwaddr": hwaddr, "addresses": [format!("{address}/24")], "roles": ["management", "cluster"] }],
+                },
                 "state": { "configuration_in_process": false, "interfaces": { BRIDGE: {
                     "type": "interface", "state": "routable", "hwaddr": hwaddr, "mtu": 1500, "addresses": [address],
                     "roles": ["management", "cluster"],
@@ -169,6 +182,12 @@ impl Api<'_> {
     fn file_of(&self, section: &str) -> PathBuf {
         self.folder.with_extension(format!("{section}.json"))
     }
+}
+
+fn trusts_nobody(body: &[u8]) -> bool {
+    let document: Value = serde_json::from_slice(body).unwrap_or_default();
+    let trusted = document["config"]["trusted_client_certificates"].as_array();
+    trusted.is_none_or(Vec::is_empty)
 }
 
 /// Reads the body of a request. A member that forwards a request sends it in chunks.

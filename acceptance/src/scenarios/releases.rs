@@ -187,7 +187,8 @@ pub(super) const THIRD: Release = Release {
     version: "0.2.0",
     content: Content::Backups,
     image: "third:v1",
-    changes: &["homelab_app.agent"],
+    // The stack gets today's default image of restic.
+    changes: &["homelab_app.agent", "homelab_stack.wiki"],
     warnings: &[],
     endpoints: &["10.99.0.220:80", "10.99.0.11:443"],
 };

@@ -77,7 +77,7 @@ pub(super) fn attributes(subject: &str) -> [Attribute; 5] {
             Attribute::string("test_every").optional().same_meaning(same_duration).describe("The time between two runs of `homelabctl restore --test` by the agent, such as `168h`. Each downloads the newest backup."),
             Attribute::single("keep", keep.into_iter().chain([within])).optional().describe("Which backups to keep; 7 daily, 4 weekly and 6 monthly ones if no count is set."),
             Attribute::single("image", [Attribute::string("reference").required().describe("A public OCI image with the programs `restic` (0.17 or later), `sleep` and `timeout`. A restore test also needs `wget` and `nc` of BusyBox.")])
-                .optional().describe("The image that runs restic; `restic/restic:0.18.0` if unset."),
+                .optional().describe("The image that runs restic; `restic/restic:0.20.0` if unset."),
             // A module gets `ephemeralasnull(local.backup)`, which has null elements here.
             Attribute::map("secrets_wo", Type::String).optional().write_only().describe(
                 "The environment of restic: `RESTIC_PASSWORD`, and the login for the repository, such as `AWS_ACCESS_KEY_ID`. A name that is an \

@@ -19,7 +19,7 @@ pub use secrets::{check_share_password, missing_password};
 pub use standby::DeclaredStandby;
 
 pub const MIN_INTERVAL: Duration = Duration::from_secs(60);
-const DEFAULT_IMAGE: &str = "restic/restic:0.18.0";
+const DEFAULT_IMAGE: &str = "restic/restic:0.20.0";
 const DEFAULT_KEEP: [(&str, u64); 3] = [("daily", 7), ("weekly", 4), ("monthly", 6)];
 /// The counts in `backup.keep`.
 pub const KEEP_RULES: [&str; 6] = ["last", "hourly", "daily", "weekly", "monthly", "yearly"];

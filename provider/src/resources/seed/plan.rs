@@ -138,20 +138,9 @@ pub(super) fn plain_secrets(config: &Value) -> Option<Diagnostic> {
 }
 
 fn warn_of_plain_text(plan: &mut Plan<'_>) {
-    let is_new = plan.attr_changed("output") || plan.attr_changed("encrypt_to");
-    if let Some(refusal) = plain_secrets(plan.config) {
-        plan.diagnostics
-            .extend(strict::announce(Diagnostics::new(), refusal.into()));
-    } else if is_plain(plan.config) && is_new {
-        let name = machine_name(plan.config);
-        plan.diagnostics.push(
-            Diagnostic::warning(format!("The seed of machine {name} is written in plain text"))
-                .detail(format!(
-                    "The seed contains the machine's settings and the certificates that it trusts, and `encrypt_to` is not set. {ENCRYPT}"
-                ))
-                .at("encrypt_to"),
-        );
-    }
+    let refusals = plain_secrets(plan.config).into_iter().collect();
+    plan.diagnostics
+        .extend(strict::announce(Diagnostics::new(), refusals));
 }
 
 fn warning(name: &str, advice: Advice) -> Diagnostic {

@@ -359,7 +359,7 @@ async fn refuses_secrets_in_plain_text_and_encrypts_for_recipients() {
     let config = with(&config, "encrypt_to", Value::Null);
     let harmless = with(&config, "wireguard", Value::Null);
     let said = summaries(&world.plan(&harmless, &Value::Null).diagnostics);
-    assert_eq!(said, ["The seed of machine a is written in plain text"]);
+    assert_eq!(said, [""; 0]);
     let refusal = ["The seed of machine a has secrets, and no `encrypt_to`"];
     let said = summaries(&world.plan(&config, &Value::Null).diagnostics);
     assert_eq!(said, refusal);

@@ -43,17 +43,17 @@ pub(super) const SCENARIOS: &[Scenario] = &[
                  detached volume. The apply repairs both, and keeps what the app has written without its volume.",
         group: "drift",
         needs: &[],
-        seconds: 25,
+        seconds: 10,
         tier: Tier::Test,
         run: edited,
     },
     Scenario {
         name: "a_file_that_the_app_edits_outlasts_a_change",
         proves: "The next generation gets the edited file. The apply refuses new content for it, until \
-                 `start_without` has its path.",
+                 `start_without` has its path. A destroy keeps the edit.",
         group: "drift",
         needs: &[],
-        seconds: 20,
+        seconds: 8,
         tier: Tier::Test,
         run: edited_file,
     },
@@ -241,5 +241,13 @@ fn edited_file(context: &Context) -> Result<()> {
     expect("dark")?;
     workspace.deploy(&hcl("debug", "blue", &format!("{PATH:?}")))?;
     expect("blue")?;
-    workspace.destroy_after_empty_plan()
+    let last = observer.only_workload("panel")?.name;
+    exec_in(&observer, &last, &format!("printf green >{PATH}"))?;
+    workspace.expect_empty_plan()?;
+    workspace.destroy()?.succeeded()?;
+    ensure!(
+        observer.read_file(&last, PATH)? == "green",
+        "the destroy has lost the edit"
+    );
+    observer.remove(&format!("/1.0/instances/{last}"))
 }

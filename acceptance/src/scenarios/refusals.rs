@@ -1,13 +1,14 @@
 //! Tests that a plan refuses invalid input at the right attribute. Each case is a small configuration in which a
 //! comment marks the line that the diagnostic must point at.
 
+mod first_volume;
 mod strict;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::Value;
 
 use super::provider;
-use crate::scenario::{Context, Scenario, Tier};
+use crate::scenario::{Context, Need, Scenario, Tier};
 use crate::workspace::Workspace;
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -44,9 +45,19 @@ pub(super) const SCENARIOS: &[Scenario] = &[
                  The printed consent works and restarts nothing. A destroy still works.",
         group: "refusals",
         needs: &[],
-        seconds: 60,
+        seconds: 35,
         tier: Tier::Test,
         run: strict::data,
+    },
+    Scenario {
+        name: "a_first_volume_gets_the_data_and_a_renamed_resource_is_refused",
+        proves: "A new volume gets the files of the running workload, with owners, modes and links. A volume from a failed \
+                 apply is refused. A resource that is renamed without `moved` keeps running.",
+        group: "refusals",
+        needs: &[Need::Incus7],
+        seconds: 30,
+        tier: Tier::Test,
+        run: first_volume::run,
     },
     Scenario {
         name: "strict_refuses_to_remove_an_incusos_member",

@@ -21,6 +21,7 @@ pub mod project;
 pub mod resources;
 pub mod server;
 pub mod storage;
+pub mod warning;
 
 pub mod certificate;
 pub mod client;

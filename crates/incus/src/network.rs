@@ -121,20 +121,9 @@ pub fn card_names() -> Request<Vec<String>> {
 
 /// Lists the members that have an unacknowledged warning about the missing kernel module `br_netfilter`.
 pub fn without_netfilter() -> Request<Vec<String>> {
-    #[derive(Deserialize)]
-    struct Warning {
-        r#type: String,
-        status: String,
-        location: String,
-    }
-    let read = |reply: &envelope::Reply| {
-        let mut warnings: Vec<Warning> = envelope::list(reply)?;
-        warnings.retain(|one| {
-            one.r#type == "Proxy bridge netfilter not enabled" && one.status == "new"
-        });
-        Ok(warnings.into_iter().map(|one| one.location).collect())
-    };
-    Request::get(path(&["warnings"]), "listing the warnings", read).recursive()
+    crate::warning::list(|reply| {
+        crate::warning::members(reply, "Proxy bridge netfilter not enabled")
+    })
 }
 
 /// Creates a bridge. In a cluster, first send this request for each member, with `Request::target` and without a

@@ -84,6 +84,9 @@ impl Resource for App {
     }
 
     async fn before_plan(&self, config: &Value, prior: &Value, private: &mut Vec<u8>) {
+        if config.is_null() && self.session.strict.is_on() {
+            self.planned.wait_for_successor(prior).await;
+        }
         if let Some(mut seen) = private::Private::read(private).filter(|_| !prior.is_null()) {
             let config = &defaults::fill(config, prior);
             before_plan::complete(&self.session, config, prior, &mut seen).await;
@@ -259,8 +262,13 @@ impl Resource for App {
         {
             Ok(cluster) => {
                 self.session.about_to_write().await;
-                let refusals =
-                    refusals::of_successor(&self.session, &request.prior, &request.private).await;
+                let refusals = refusals::of_successor(
+                    &self.session,
+                    &self.planned,
+                    &request.prior,
+                    &request.private,
+                )
+                .await;
                 if refusals.has_errors() {
                     return strict::refused(request.prior, request.private, refusals);
                 }
@@ -300,11 +308,12 @@ impl App {
         let is_isolated = self.session.stacks.is_isolated(plan.config);
         let moved = self.planned.record(plan, is_isolated == Some(true));
         plan.diagnostics.extend(moved);
-        plan.diagnostics.extend(self.planned.check_rename(plan));
+        let renamed = self.planned.check_rename(plan);
         self.deposed.record(plan);
         self.session.in_state.add(Unit::App, plan.prior);
         plan::plan(plan, is_isolated);
         refusals::note_successor(&self.session, plan);
+        refusals::note_rename(&self.session, plan, renamed);
         if plan.attr_changed("image") {
             plan.diagnostics
                 .extend(diagnose::plain_http(plan.config.attr("image")));
@@ -322,13 +331,18 @@ impl App {
         match self.session.cluster() {
             Ok(cluster) => {
                 self.session.about_to_write().await;
-                let refusals = refusals::of_apply(
+                let mut refusals = refusals::of_apply(
                     &self.session,
                     &request.config,
                     &Value::Null,
                     &Value::Unknown,
                 )
                 .await;
+                refusals.extend(
+                    self.planned
+                        .check_successor(&request.config)
+                        .map(refusals::of_renamed_resource),
+                );
                 if refusals.has_errors() {
                     return strict::refused(Value::Null, Vec::new(), refusals);
                 }

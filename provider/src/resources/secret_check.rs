@@ -28,7 +28,10 @@ pub(crate) async fn of(
     }
     let (own, of_backup) = match type_name {
         "homelab_app" => (
-            of_app(session, &defaults::fill(config, prior)).await,
+            match of_agent(session, config).await {
+                Some(issues) => Some(issues),
+                None => of_app(session, &defaults::fill(config, prior)).await,
+            },
             of_backup(session, Unit::App, config).await,
         ),
         "homelab_stack" => (None, of_backup(session, Unit::Stack, config).await),
@@ -64,6 +67,25 @@ async fn of_app(session: &Session, config: &Value) -> Option<Vec<Issue>> {
     };
     let given = model::secrets(config);
     Some(unapplied_secrets::unapplied(&declared, &given, stored))
+}
+
+async fn of_agent(session: &Session, config: &Value) -> Option<Vec<Issue>> {
+    let attributes = ["notify_wo", "joiner_key_wo"].map(|name| config.attr(name));
+    if attributes.iter().all(|one| one.is_null())
+        || !attributes.iter().all(|one| one.is_wholly_known())
+    {
+        return None;
+    }
+    let (given, fleet) = (
+        model::agent_settings_with_secrets(config),
+        fleet(session).await?,
+    );
+    let name = config.attr("name").as_str()?;
+    Some(unapplied_secrets::unapplied_for_agent(
+        name,
+        &given,
+        fleet.agent_settings()?,
+    ))
 }
 
 async fn of_job(session: &Session, config: &Value, prior: &Value) -> Option<Vec<Issue>> {

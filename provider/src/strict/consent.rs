@@ -42,11 +42,11 @@ pub(crate) fn quote(text: &str) -> String {
         .replace("%{", "%%{")
 }
 
-/// For a resource without changes. A volume's name has done its work by then, and would cover the next loss too.
+/// For a resource without changes. A volume's name or a file's path has done its work by then, and would cover the next loss too.
 pub(crate) fn leftover_warning(config: &Value) -> Option<Diagnostic> {
     let names = Vec::from_iter(
         entries(config)
-            .filter(|one| !one.starts_with('/'))
+            .filter(|one| !one.starts_with('/') || !config.attr("files").attr(one).is_null())
             .map(quote),
     )
     .join(", ");

@@ -175,11 +175,5 @@ pub(super) fn settings(context: &Context) -> Result<()> {
         !workspace.state()?.to_string().contains("line of the key"),
         "the state has the secret"
     );
-
-    let hcl = app(&media, alias, "", ("SIGUSR1", "2s"));
-    let kept = "metrics = { path = \"/prometheus\" }\n    config =";
-    workspace.main(&hcl.replace("config =", kept))?;
-    let plan = workspace.expect_changes()?;
-    plan.says(r#"starts without its present data in "/prometheus""#)?;
     Ok(())
 }

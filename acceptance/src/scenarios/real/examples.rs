@@ -40,6 +40,18 @@ fn apply(context: &Context, lab: &Lab, number: usize, text: &str) -> Result<()> 
         workspace.set(&format!("TF_VAR_{name}"), "correct-horse");
     }
     workspace.run(&["get", "-no-color"])?.succeeded()?;
+    let harms = [
+        "apply refuses",
+        "loses",
+        "erase",
+        "starts without",
+        "plain text",
+    ];
+    harms
+        .into_iter()
+        .try_fold(workspace.expect_changes()?, |plan, harm| {
+            plan.says_not(harm)
+        })?;
     workspace.apply_to_empty_plan()?;
     workspace.destroy()?.succeeded()?;
 

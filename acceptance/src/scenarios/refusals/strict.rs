@@ -9,7 +9,7 @@ use crate::workspace::{Run, Workspace};
 
 const REFUSES: &str = "the apply refuses";
 
-fn workspace(context: &Context, lab: &Lab) -> Result<Workspace> {
+pub(super) fn workspace(context: &Context, lab: &Lab) -> Result<Workspace> {
     let block = provider_for(lab, "homelab").replace(NOT_STRICT, "");
     let mut workspace = context.workspace(lab.id())?.with_provider_block(block);
     workspace.inside(lab.first().namespace());
@@ -17,7 +17,7 @@ fn workspace(context: &Context, lab: &Lab) -> Result<Workspace> {
 }
 
 /// Expects a warning of the plan, and an error of the apply that prints `line`.
-fn expect_refusal(workspace: &Workspace, text: &str, line: &str) -> Result<()> {
+pub(super) fn expect_refusal(workspace: &Workspace, text: &str, line: &str) -> Result<()> {
     workspace.main(text)?;
     let run = workspace
         .apply()?
@@ -100,8 +100,6 @@ pub(super) fn data(context: &Context) -> Result<()> {
     let edited = |more: &str, old: &str, new: &str| app("db", "data", more).replace(old, new);
     expect_refusal(&workspace, &edited(&of_path, "/kept", "/other"), &of_data)?;
     expect_refusal(&workspace, &edited(&of_path, "volumes ", "# "), &of_data)?;
-    let first_volume = edited("", "{ data =", r#"{ srv = { path = "/srv" }, data ="#);
-    expect_refusal(&workspace, &first_volume, &of_path)?;
     workspace.deploy(&app("db", "data", &of_data))?;
     workspace
         .expect_empty_plan()?

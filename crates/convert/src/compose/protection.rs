@@ -29,7 +29,7 @@ pub(super) fn add_image_volumes(app: &mut App<'_>, context: &mut Context<'_>) {
     let config = image.as_ref().and_then(|image| known.get(image));
     context.images.extend(image);
     let Some(config) = config else {
-        return context.report.todo(&node.location, "Compose also keeps the data in each VOLUME of an image, but the converter has not read this one. Add a volume for each path that `tofu plan` warns of.");
+        return context.report.todo(&node.location, "Compose also keeps the data in each VOLUME of an image, but the converter has not read this one. The apply refuses each VOLUME without a volume. `tofu plan` prints the line to add.");
     };
     let mut mounted = mount_points(&app.body);
     for written in &config.volumes {

@@ -131,7 +131,7 @@ fn add(
             context,
         )?,
         Purpose::File(source) => {
-            let guess = "It is a config file. The next upgrade discards what the app writes to it.";
+            let guess = "It is a config file. An upgrade keeps the app's edits. A move or a restore loses them.";
             let file = files::from_path(
                 app,
                 &source,

@@ -174,6 +174,13 @@ pub struct Pool {
     pub has_refquota: bool,
 }
 
+impl Pool {
+    /// Whether each volume is a block device with a file system of its own, which is ext4 by default.
+    pub fn formats_volumes(&self) -> bool {
+        ["ceph", "linstor", "lvm", "lvmcluster", "truenas"].contains(&self.driver.as_str())
+    }
+}
+
 /// A storage volume that is visible in the workloads' project, but belongs to an app in a different Incus project.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ForeignVolume {

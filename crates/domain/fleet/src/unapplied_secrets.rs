@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use domain_spec::agent::AgentSettings;
 use domain_spec::app::declared::Declared;
 use domain_spec::app::secret::{PreviousRevision, SecretMap, Secrets};
 use domain_spec::value::given::Given;
@@ -46,6 +47,41 @@ pub fn unapplied_for_backup(
         .get(unit)
         .filter(|stored| stored.version == version)?;
     warning(unit, name, differing(given, &stored.values.shared), version)
+}
+
+/// Like [`unapplied`], for `notify_wo` and `joiner_key_wo` of the agent app.
+pub fn unapplied_for_agent(app: &str, given: &AgentSettings, stored: &AgentSettings) -> Vec<Issue> {
+    let unit = Unit::App(app.to_owned());
+    let notify = || {
+        let (new, old) = (given.receiver()?, stored.receiver()?);
+        let version = stored.notify.as_ref()?.version;
+        let names = [
+            ("url", new.url != old.url),
+            ("format", new.format != old.format),
+            ("token", new.token != old.token),
+            ("heartbeat_url", new.heartbeat_url != old.heartbeat_url),
+        ];
+        let names = names
+            .into_iter()
+            .filter_map(|(name, differs)| differs.then_some(name));
+        warning(&unit, "notify_wo", names, version).filter(|_| {
+            given
+                .notify
+                .as_ref()
+                .is_some_and(|one| one.version == version)
+        })
+    };
+    let joiner = || {
+        let (new, old) = (given.joiner.as_ref()?, stored.joiner.as_ref()?);
+        let differs = new.key.as_ref()? != old.key.as_ref()? && new.key_version == old.key_version;
+        warning(
+            &unit,
+            "joiner_key_wo",
+            differs.then_some("the key").into_iter(),
+            old.key_version?,
+        )
+    };
+    notify().into_iter().chain(joiner()).collect()
 }
 
 pub fn warning<'a>(

@@ -7,7 +7,7 @@ use domain_fleet::data::upgrade::KEPT_UPGRADES;
 use domain_fleet::facts::Facts;
 use domain_fleet::store::{AppRecord, Fleet};
 use domain_fleet::unit::Unit;
-use domain_spec::app::{AppSpec, Replicas};
+use domain_spec::app::{AppSpec, AppType, Replicas};
 use domain_spec::value::issue::{Issue, attribute};
 
 /// Returns the units of an app before and after the apply of `spec`. They differ if it joins or leaves a stack.
@@ -61,6 +61,22 @@ pub fn before_publish(spec: &AppSpec, before: &AppRecord, fleet: &Fleet) -> Opti
     }
     (setting.is_none() && has_data && old.image.digest != spec.image.digest)
         .then_some(SnapshotReason::Default)
+}
+
+/// Returns the warning for another image of an app with several replicas, because [`before_publish`] leaves those out.
+pub fn without_snapshot(spec: &AppSpec, before: &AppSpec) -> Option<Issue> {
+    let is_unprotected = spec.r#type == AppType::GenericExclusive
+        && spec.stack.is_none()
+        && !before.volumes.is_empty()
+        && [before.replicas, spec.replicas] != [Replicas::Count(1); 2]
+        && spec.protection.snapshot_before_upgrade.is_none();
+    is_unprotected.then(|| {
+        Issue::new(
+            attribute("image"),
+            format!("No snapshot protects the data of app {} in this upgrade", spec.name),
+            "The app has several replicas. If the new version changes the data and then fails, the old version gets the changed data.",
+        )
+    })
 }
 
 /// Returns why an apply must take a snapshot before it runs a job of `unit`.

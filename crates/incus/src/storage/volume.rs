@@ -151,6 +151,15 @@ pub fn folder(project: &str, pool: &str, name: &str, folder: &str) -> Request<Fi
         .query("path", folder)
 }
 
+/// Deletes a file of a custom volume, or a folder that is empty. Incus 6.0.4 lacks this request.
+pub fn delete_file(project: &str, pool: &str, name: &str, file: &str) -> Request<()> {
+    let doing = format!("deleting {file} of the custom volume {name} of pool {pool}");
+    let path = path(&["storage-pools", pool, "volumes", "custom", name, "files"]);
+    Request::delete(path, doing, envelope::nothing)
+        .project(project)
+        .query("path", file)
+}
+
 /// Sets the given config keys of a custom volume and keeps the others. Pass the current `description`, because Incus
 /// clears it if a PATCH omits it.
 pub fn patch_config(

@@ -1,8 +1,11 @@
 //! Reads the declared files that an app has edited.
 
-use domain_spec::app::AppSpec;
+use std::collections::BTreeSet;
+
+use domain_fleet::store::AppRecord;
 use domain_spec::app::file::MAX_FILE_BYTES;
 use domain_spec::app::secret::Secrets;
+use domain_spec::app::{AppSpec, AppType};
 use domain_workloads::edited_files::{Editable, editable, editors};
 use domain_workloads::render::Target;
 use incus::file::{self, Content};
@@ -30,6 +33,32 @@ pub(crate) async fn read(
         Content::Regular(bytes) if file.is_edit(&bytes) => Some(bytes.to_vec()),
         Content::Regular(_) | Content::Link(_) | Content::Folder(_) => None,
     })
+}
+
+/// Returns the workloads of `spec` that have edited one of its files.
+pub(crate) async fn edited_workloads(
+    cluster: &Cluster,
+    spec: &AppSpec,
+    record: &AppRecord,
+) -> Result<BTreeSet<String>, Error> {
+    let mut names = BTreeSet::new();
+    if spec.files.is_empty() || spec.r#type != AppType::GenericExclusive {
+        return Ok(names);
+    }
+    let target = Target::new(spec, &*preflight::known_facts(cluster).await?);
+    let seen = observe::list(cluster)
+        .await?
+        .of_app(&spec.name, &record.work);
+    let secrets = record.secrets_of(spec).cloned().unwrap_or_default();
+    for workload in editors(spec, &seen) {
+        let secrets = secrets.for_place(&workload.place);
+        for file in editable((spec, &secrets), (spec, &secrets), &target) {
+            if read(cluster, &workload.name, &file).await?.is_some() {
+                names.insert(workload.name.clone());
+            }
+        }
+    }
+    Ok(names)
 }
 
 /// Returns the path of each edited file that a change to `spec` would overwrite. `secrets` is `None` if they stay.

@@ -281,3 +281,9 @@ fn devices(instance: &instance::Instance) -> Devices {
     }
     devices
 }
+
+/// Returns the members on which Incus ignores `limits.memory` of a container.
+pub async fn without_memory_controller(cluster: &Cluster) -> Result<Vec<String>, Error> {
+    let request = incus::warning::without_memory_controller();
+    Ok(cluster.client.send(request).await?)
+}

@@ -5,10 +5,12 @@
 
 mod count;
 mod relay;
+mod tree;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use domain_fleet::facts::Pool;
 use domain_fleet::root_disk::carrier::is_root_disk;
 use domain_fleet::volume_config::{GID, MODE, UID, initial_keys};
 use domain_spec::app::{Mode, Owner, key};
@@ -17,11 +19,15 @@ use incus::instance::Instance;
 use incus::storage::volume;
 
 use crate::context::fence::Fence;
-use crate::error::Error;
+use crate::error::{Error, ignore_not_found};
 use crate::root_disk;
 
 pub(crate) use count::counted_bytes;
 pub(crate) use relay::{sftp_location, used_bytes};
+pub(crate) use tree::Tree;
+
+/// A new ext4 file system has this folder.
+pub(crate) const LOST_AND_FOUND: &str = "lost+found";
 
 /// The lowest host uid or gid to which Incus maps the ids of a container.
 const FIRST_HOST_ID: u32 = 100_000;
@@ -118,6 +124,21 @@ pub(crate) fn process_user(instance: &Instance) -> Option<Owner> {
         uid,
         gid: id("oci.gid"),
     })
+}
+
+/// Deletes the empty [`LOST_AND_FOUND`] of a new volume. PostgreSQL refuses a data folder that has it.
+pub(crate) async fn delete_lost_and_found(
+    fence: &Fence<'_>,
+    at: Location<'_>,
+) -> Result<(), Error> {
+    let cluster = fence.cluster();
+    let facts = Box::pin(super::preflight::known_facts(cluster)).await?;
+    if !facts.pools.get(at.pool).is_some_and(Pool::formats_volumes) {
+        return Ok(());
+    }
+    let path = format!("/{LOST_AND_FOUND}");
+    let request = volume::delete_file(&cluster.project, at.pool, at.name, &path);
+    ignore_not_found(fence.send(at.aim(request)).await)
 }
 
 /// Removes the key [`key::NEW`] from a volume.

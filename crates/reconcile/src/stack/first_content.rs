@@ -36,6 +36,9 @@ pub(super) async fn prepare(
     ) else {
         return Ok(false);
     };
+    if top.is_empty {
+        volume::delete_lost_and_found(fence, at).await?;
+    }
     let in_image = match client.send(file::get(project, &workload.name, path)).await {
         Err(error) if error.is_not_found() => None,
         file => folder(&file?),
@@ -85,6 +88,6 @@ fn folder(file: &File) -> Option<Folder> {
             uid: file.owner.user,
             gid: Some(file.owner.group),
         },
-        is_empty: names.iter().all(|name| name == "lost+found"),
+        is_empty: names.iter().all(|name| name == volume::LOST_AND_FOUND),
     })
 }

@@ -143,6 +143,12 @@ pub(super) fn declared_receiver(notify: &Value) -> DeclaredReceiver {
     }
 }
 
+pub(crate) fn agent_settings_with_secrets(config: &Value) -> AgentSettings {
+    agent_settings(config)
+        .with_joiner_key(config.attr("joiner_key_wo").as_str())
+        .with_receiver(declared_receiver(config.attr("notify_wo")).read(&mut Vec::new()))
+}
+
 /// Returns the settings of an agent app whose configuration is valid and known.
 pub(super) fn agent_settings(object: &Value) -> AgentSettings {
     declared_agent_settings(object)

@@ -2,8 +2,9 @@
 
 use core::time::Duration;
 
-use domain_spec::app::AppSpec;
+use domain_fleet::volume_copy::StoredVolume;
 use domain_spec::app::noun::Noun;
+use domain_spec::app::{AppSpec, Kind, key};
 use domain_spec::image::{Track, expiry_warning};
 use domain_workloads::preflight::image_volumes::{Loss, losses};
 use domain_workloads::preflight::{changed_mounts, process, unsupported};
@@ -61,17 +62,27 @@ pub(super) async fn check(
         )
     };
     let of_image = async {
-        let spec = with_image_config(session, &cluster, spec, digest).await?;
-        let mut found = diagnose::issues(spec.check_image_healthcheck().as_slice());
-        found.extend(
-            volumes(session, &cluster, &spec, config)
-                .await
-                .into_iter()
-                .flatten(),
-        );
-        if let (Some(before), Ok(facts)) = (&before, preflight::known_facts(&cluster).await) {
-            let left = changed_mounts::first_kept(&spec, before, &facts);
-            found.extend(announced(left));
+        let known = with_image_config(session, &cluster, spec, digest).await;
+        let mut found = Diagnostics::new();
+        if let Some(spec) = &known {
+            found.extend(diagnose::issues(spec.check_image_healthcheck().as_slice()));
+            found.extend(
+                volumes(session, &cluster, spec, config)
+                    .await
+                    .into_iter()
+                    .flatten(),
+            );
+        }
+        if let Some(before) = &before {
+            let left =
+                super::refusals::of_root_disk(session, &cluster, spec, known.as_ref(), before);
+            found.extend(announced(Box::pin(left).await.unwrap_or_default()));
+            let is_refused = session.strict.is_on() && !before.names_same_image(spec);
+            let refusal = super::refusals::of_replicas(spec, before).filter(|_| is_refused);
+            found.extend(strict::announce(
+                Diagnostics::new(),
+                refusal.into_iter().collect(),
+            ));
         }
         Some(found)
     };
@@ -93,6 +104,11 @@ pub(super) async fn check(
     let checks = tokio::join!(
         timeout(TIME_LIMIT, of_files),
         timeout(TIME_LIMIT, of_tag),
+        timeout(TIME_LIMIT, memory_limit(&cluster, spec)),
+        timeout(
+            TIME_LIMIT,
+            Box::pin(new_stack(session, &cluster, spec, before.as_ref()))
+        ),
         timeout(TIME_LIMIT, features(&cluster, spec)),
         timeout(TIME_LIMIT, project(&cluster, spec)),
         timeout(TIME_LIMIT, of_image),
@@ -101,7 +117,7 @@ pub(super) async fn check(
             Box::pin(expiry(session, &cluster, spec, before.as_ref()))
         ),
     );
-    let finished = <[_; 6]>::from(checks)
+    let finished = <[_; 8]>::from(checks)
         .into_iter()
         .filter_map(|check| check.ok()?);
     let home = match before {
@@ -129,6 +145,53 @@ async fn features(cluster: &Cluster, spec: &AppSpec) -> Option<Diagnostics> {
     }
     let server = preflight::server_info(cluster).await.ok()?;
     Some(diagnose::issues(&unsupported(spec, Noun::App, &server)))
+}
+
+/// Warns if Incus ignores the app's `limits.memory`.
+async fn memory_limit(cluster: &Cluster, spec: &AppSpec) -> Option<Diagnostics> {
+    spec.workload
+        .config
+        .get("limits.memory")
+        .filter(|_| spec.workload.kind != Kind::Vm)?;
+    let members = preflight::without_memory_controller(cluster).await.ok()?;
+    let place = match &members[..] {
+        [] => return None,
+        [one] if one.is_empty() || one == "none" => "The server".to_owned(),
+        _ => format!("Member {}", members.join(", ")),
+    };
+    let warning = Diagnostic::warning("Incus ignores `limits.memory`").detail(format!(
+        "{place} lacks the memory controller of cgroups, so app {} can use all memory. Add `cgroup_enable=memory` to \
+         the kernel's command line, and reboot.",
+        spec.name
+    ));
+    Some(warning.at("workload").into())
+}
+
+/// Warns if the app joins a stack that may be on another member than the app's data.
+async fn new_stack(
+    session: &Session,
+    cluster: &Cluster,
+    spec: &AppSpec,
+    before: Option<&AppSpec>,
+) -> Option<Diagnostics> {
+    let stack = spec
+        .stack
+        .as_ref()
+        .filter(|_| before.is_some_and(|before| before.stack != spec.stack))?;
+    let look = session.look(cluster).await.ok()?;
+    let is_own = |one: &&StoredVolume| {
+        !one.member.is_empty()
+            && !one.users.is_empty()
+            && one.config.get(key::APP) == Some(&spec.name)
+    };
+    let home = &look.stored_volumes.iter().find(is_own)?.member;
+    let stored = || look.fleet.stack(stack)?.spec.as_ref()?.member.clone();
+    let member = session.stacks.declared_member(stack).or_else(stored);
+    (look.listing.members.len() > 1 && member.as_ref() != Some(home)).then(|| {
+        let warning = Diagnostic::warning(format!("The data of app {} is on member {home}", spec.name));
+        let detail = format!("The apply refuses the app if stack {stack} is on another member. Set `member = {home:?}` on that stack.");
+        warning.detail(detail).at("stack").into()
+    })
 }
 
 async fn project(cluster: &Cluster, spec: &AppSpec) -> Option<Diagnostics> {
@@ -187,7 +250,17 @@ pub(super) async fn with_image_config(
             LookupResult::Failed(_) | LookupResult::Skipped => return None,
         },
     };
-    let config = image::config(cluster, spec, &digest).await.ok()??;
+    let config = match image::config(cluster, spec, &digest).await {
+        Ok(config) => config?,
+        Err(_) => {
+            let record = store::read_fleet(cluster).await.ok()?.app(&spec.name);
+            let image = &record.last_good()?.image;
+            image
+                .config
+                .clone()
+                .filter(|_| image.digest.as_ref() == Some(&digest))?
+        }
+    };
     let mut spec = spec.clone();
     (spec.image.digest, spec.image.config) = (Some(digest), Some(config));
     Some(spec)

@@ -7,13 +7,14 @@ use domain_fleet::data::renames::Layout;
 use domain_spec::app::{AppSpec, AppType};
 use domain_workloads::service::bridge::Neighbour;
 use domain_workloads::service::check::contends;
-use tfplugin::{Diagnostic, Plan};
+use tfplugin::{Diagnostic, Plan, Value};
 
 use super::data_checks::layout;
 use super::model::declared;
 use super::private::Private;
 use crate::activity::Activity;
 use crate::diagnose;
+use crate::strict::consent;
 
 #[derive(Default)]
 pub(super) struct PlannedApps {
@@ -26,9 +27,39 @@ pub(super) struct PlannedApps {
 /// The apps with volumes that this plan creates or destroys. A pair of them may be one app under a new address.
 #[derive(Default)]
 struct Unpaired {
-    created: Vec<Layout>,
+    created: Vec<Successor>,
     /// Each with whether the destroy deletes its volumes.
     destroyed: Vec<(Layout, bool)>,
+    /// The apps whose destroy this apply has refused, because another resource takes their place.
+    refused: Vec<Layout>,
+}
+
+/// A new app, which may take the place of another resource.
+struct Successor {
+    layout: Layout,
+    config: Value,
+}
+
+impl Successor {
+    fn of(config: &Value) -> Option<Self> {
+        let (layout, config) = (layout(config)?, config.clone());
+        Some(Self { layout, config })
+    }
+
+    fn replaces(&self, old: &Layout) -> bool {
+        let mut left = self.layout.given_up(old).into_iter();
+        self.layout.may_replace(old) && left.any(|name| !consent::is_given(&self.config, &name))
+    }
+
+    fn warning(&self, old: &Layout, deletes_volumes: bool) -> Diagnostic {
+        let mut issue = self.layout.replacement_warning(old, deletes_volumes);
+        let line = consent::line(&self.config, &self.layout.given_up(old));
+        issue.detail += &format!(
+            "\n\nTo start app {} without that data, set this on it:\n\n  {line}",
+            self.layout.app
+        );
+        diagnose::warning(issue)
+    }
 }
 
 /// The plan for one app name. Two resources can have the name if OpenTofu destroys one and creates the other.
@@ -73,10 +104,13 @@ impl PlannedApps {
         })
     }
 
-    /// Returns a warning if the plan destroys an app, and creates one with another name and the same volumes.
+    /// Returns a warning if the plan destroys an app, and creates one with another name and the same volumes. A create
+    /// whose `start_without` has the old volumes doesn't count.
     pub(super) fn check_rename(&self, plan: &Plan<'_>) -> Option<Diagnostic> {
-        let mut unpaired = self.unpaired.lock().unwrap_or_else(PoisonError::into_inner);
-        let Unpaired { created, destroyed } = &mut *unpaired;
+        let mut unpaired = self.unpaired();
+        let Unpaired {
+            created, destroyed, ..
+        } = &mut *unpaired;
         let (new, (old, deletes_volumes)) = if plan.is_destroy() {
             let deletes_volumes = plan
                 .prior
@@ -86,18 +120,44 @@ impl PlannedApps {
                 == Some(true);
             destroyed.push((layout(plan.prior)?, deletes_volumes));
             let last = destroyed.last()?;
-            (created.iter().find(|new| new.may_replace(&last.0))?, last)
+            (created.iter().find(|new| new.replaces(&last.0))?, last)
         } else {
-            created.push(layout(plan.config).filter(|_| plan.is_create())?);
+            created.push(Successor::of(plan.config).filter(|_| plan.is_create())?);
+            self.activity.advance();
             let last = created.last()?;
-            (
-                last,
-                destroyed.iter().find(|(old, _)| last.may_replace(old))?,
-            )
+            (last, destroyed.iter().find(|(old, _)| last.replaces(old))?)
         };
-        Some(diagnose::warning(
-            new.replacement_warning(old, *deletes_volumes),
-        ))
+        Some(new.warning(old, *deletes_volumes))
+    }
+
+    /// Waits until OpenTofu has planned a new app that may take the place of `prior`, or plans nothing more.
+    pub(super) async fn wait_for_successor(&self, prior: &Value) {
+        let Some(old) = layout(prior).filter(|old| !old.volumes.is_empty()) else {
+            return;
+        };
+        loop {
+            let seen = self.activity.progress();
+            if self.unpaired().created.iter().any(|new| new.replaces(&old))
+                || !self.activity.wait(seen).await
+            {
+                return;
+            }
+        }
+    }
+
+    pub(super) fn note_refused_destroy(&self, prior: &Value) {
+        self.unpaired().refused.extend(layout(prior));
+    }
+
+    /// Returns the warning for a new app in the place of one whose destroy this apply has refused.
+    pub(super) fn check_successor(&self, config: &Value) -> Option<Diagnostic> {
+        let (new, unpaired) = (Successor::of(config)?, self.unpaired());
+        let old = unpaired.refused.iter().find(|old| new.replaces(old))?;
+        Some(new.warning(old, false))
+    }
+
+    fn unpaired(&self) -> MutexGuard<'_, Unpaired> {
+        self.unpaired.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Whether this plan takes from `rival` what `spec` needs. Waits until OpenTofu has planned `rival`. Returns `false`

@@ -75,6 +75,9 @@ pub(super) struct Private {
     /// In strict mode, the known attributes of the app that replaces this one. It has no write-only value.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) successor: Option<serde_json::Value>,
+    /// The summary and the detail of the error with which the planned destroy fails.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) refusal: Option<(String, String)>,
     /// The certificate fingerprint of the app's cluster. The provider accepts no other cluster for this app.
     #[serde(default)]
     pub(super) cluster: Option<String>,
@@ -137,6 +140,7 @@ impl Private {
             replaced: false,
             taken_up_by: None,
             successor: None,
+            refusal: None,
             cluster: cluster.as_ref().map(|known| known.certificate.to_string()),
             cluster_host: cluster.and_then(|known| known.host),
         }

@@ -1,6 +1,9 @@
 //! Finds what strict mode refuses in a change of an app. The plan and the apply both ask here.
 
+use std::sync::Arc;
+
 use domain_fleet::unit::Unit;
+use domain_protection::upgrade;
 use domain_spec::app::{AppSpec, File};
 use domain_workloads::preflight::changed_mounts::{self, LeftBehind};
 use domain_workloads::preflight::image_volumes::Loss;
@@ -11,21 +14,39 @@ use tfplugin::{Diagnostic, Diagnostics, Plan, Value};
 
 use super::data_checks::layout;
 use super::model::declared;
+use super::planned::PlannedApps;
 use super::private::Private;
 use super::{plan_checks, schema};
 use crate::given::{attributes_json, from_declaration};
+use crate::image_cache::LookupResult;
 use crate::resources::lost_volumes;
 use crate::session::Session;
-use crate::strict::{Rule, consent};
+use crate::strict::{Rule, announce, consent};
 
 /// Returns the refusals about volumes that the app has had.
 pub(super) async fn of_volumes(session: &Session, config: &Value, prior: &Value) -> Diagnostics {
     let mut found = lost_volumes::refusals(session, Unit::App, config, prior).await;
     if session.strict.is_on() {
         found.extend(of_rename(config, prior));
+        found.extend(Box::pin(of_earlier_app(session, config, prior)).await);
         found.extend(super::root_disk::undeclared(config));
     }
     found
+}
+
+async fn of_earlier_app(session: &Session, config: &Value, prior: &Value) -> Diagnostics {
+    let spec = declared(config).spec().ok();
+    let spec = spec.filter(|spec| prior.is_null() && !spec.volumes.is_empty());
+    let (Some(spec), Ok(cluster)) = (spec, session.cluster()) else {
+        return Diagnostics::new();
+    };
+    // The create itself reports a cluster that doesn't answer.
+    let Ok(look) = session.look(&cluster).await else {
+        return Diagnostics::new();
+    };
+    let mut left = changed_mounts::left_by_destroy(&spec, &look.stored_volumes);
+    left.retain(|one| !consent::is_given(config, &one.data));
+    of_mounts(session, config, left)
 }
 
 /// Returns the refusals of a create or an update. `digest` is that of the plan.
@@ -59,25 +80,87 @@ pub(super) async fn of_apply(
         && before
             .as_ref()
             .is_some_and(|before| before.declares_same(&spec));
-    if !is_repair
-        && let Some(spec) = Box::pin(plan_checks::with_image_config(
+    if is_repair {
+        return found;
+    }
+    let digest = digest.as_str();
+    let known = Box::pin(plan_checks::with_image_config(
+        session, &cluster, &spec, digest,
+    ))
+    .await;
+    if let Some(spec) = &known {
+        match Box::pin(plan_checks::unaccepted_losses(&cluster, spec, config)).await {
+            Ok(losses) => found.extend(of_image(spec, config, &losses)),
+            Err(error) => found.push(crate::diagnose::cluster(&error)),
+        }
+    }
+    if let Some(before) = &before {
+        match Box::pin(of_root_disk(
             session,
             &cluster,
             &spec,
-            digest.as_str(),
+            known.as_ref(),
+            before,
         ))
         .await
-    {
-        match Box::pin(plan_checks::unaccepted_losses(&cluster, &spec, config)).await {
-            Ok(losses) => found.extend(of_image(&spec, config, &losses)),
+        {
+            Ok(left) => found.extend(of_mounts(session, config, left)),
             Err(error) => found.push(crate::diagnose::cluster(&error)),
         }
-        if let (Some(before), Ok(facts)) = (&before, preflight::known_facts(&cluster).await) {
-            let left = changed_mounts::first_kept(&spec, before, &facts);
-            found.extend(of_mounts(session, config, left));
-        }
+        let is_upgrade = digest.is_some_and(|new| Some(new) != prior.attr("image_digest").as_str());
+        found.extend(of_replicas(&spec, before).filter(|_| is_upgrade));
     }
     found
+}
+
+/// Returns the data on the root disk that a change of `before` loses. `known` is `spec` with the configuration of its image.
+pub(super) async fn of_root_disk(
+    session: &Session,
+    cluster: &Cluster,
+    spec: &AppSpec,
+    known: Option<&AppSpec>,
+    before: &AppSpec,
+) -> Result<Vec<LeftBehind>, Arc<Error>> {
+    let mut left = Vec::new();
+    // The rollout itself refuses a name that it can't look up.
+    if known.is_none()
+        && (before.names_same_image(spec)
+            || !matches!(
+                session.names.look_up(cluster, spec).await,
+                LookupResult::Failed(_)
+            ))
+    {
+        left.extend(changed_mounts::unknown_volumes(spec, before));
+    }
+    if (
+        &spec.volumes,
+        &spec.stack_volumes,
+        &spec.mounts,
+        &spec.workload.devices,
+    ) != (
+        &before.volumes,
+        &before.stack_volumes,
+        &before.mounts,
+        &before.workload.devices,
+    ) {
+        let (facts, look) = (
+            preflight::known_facts(cluster).await?,
+            session.look(cluster).await?,
+        );
+        let is_stopped = look.fleet.app(&before.name).work.is_stopped;
+        let (spec, stored) = (known.unwrap_or(spec), &look.stored_volumes);
+        left.extend(changed_mounts::first_kept(
+            spec, before, &facts, stored, is_stopped,
+        ));
+    }
+    Ok(left)
+}
+
+/// Refuses another image for an app whose data no snapshot can protect.
+pub(super) fn of_replicas(spec: &AppSpec, before: &AppSpec) -> Option<Diagnostic> {
+    let warning = crate::diagnose::warning(upgrade::without_snapshot(spec, before)?);
+    let remedy = "To go on without a way back, set:\n\n  snapshot_before_upgrade = false";
+    Some(Rule::NoSnapshot.refuse(warning, remedy))
 }
 
 /// Returns the files that both the app and the configuration have changed, except those of `start_without`.
@@ -179,12 +262,42 @@ pub(super) fn note_successor(session: &Session, plan: &mut Plan<'_>) {
         let known = names.filter(|name| plan.config.attr(name).is_wholly_known());
         attributes_json(&schema, plan.config, &Vec::from_iter(known))
     });
+    private.refusal = None;
     plan.private = private.write();
 }
 
+pub(super) fn of_renamed_resource(warning: Diagnostic) -> Diagnostic {
+    Rule::DataLeftBehind.refuse(warning, "The old app keeps running.")
+}
+
+/// Adds the `warning` about a renamed resource to a plan. In strict mode, makes the destroy of the old app fail with it.
+pub(super) fn note_rename(session: &Session, plan: &mut Plan<'_>, warning: Option<Diagnostic>) {
+    let Some(warning) = warning else { return };
+    let private =
+        Private::read(&plan.private).filter(|_| session.strict.is_on() && plan.is_destroy());
+    let Some(mut private) = private else {
+        return plan.diagnostics.push(warning);
+    };
+    let refusal = of_renamed_resource(warning);
+    private.refusal = Some((refusal.summary.clone(), refusal.detail.clone()));
+    plan.private = private.write();
+    plan.diagnostics
+        .extend(announce(Diagnostics::new(), refusal.into()));
+}
+
 /// Returns the refusals of the app that replaces `prior`. A plain destroy has none.
-pub(super) async fn of_successor(session: &Session, prior: &Value, private: &[u8]) -> Diagnostics {
-    let Some(noted) = Private::read(private).and_then(|private| private.successor) else {
+pub(super) async fn of_successor(
+    session: &Session,
+    planned: &PlannedApps,
+    prior: &Value,
+    private: &[u8],
+) -> Diagnostics {
+    let private = Private::read(private).filter(|_| session.strict.is_on());
+    if let Some((summary, detail)) = private.as_ref().and_then(|private| private.refusal.clone()) {
+        planned.note_refused_destroy(prior);
+        return Diagnostic::error(summary).detail(detail).into();
+    }
+    let Some(noted) = private.and_then(|private| private.successor) else {
         return Diagnostics::new();
     };
     // What the plan didn't know is taken to stay as it is.

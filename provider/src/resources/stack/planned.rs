@@ -115,6 +115,10 @@ impl PlannedStacks {
         diagnose::issues(&check.await.unwrap_or_default())
     }
 
+    pub(crate) fn declared_member(&self, stack: &str) -> Option<String> {
+        self.lock().stacks.get(stack)?.as_ref()?.member.clone()
+    }
+
     fn lock(&self) -> MutexGuard<'_, Configuration> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

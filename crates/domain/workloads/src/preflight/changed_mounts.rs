@@ -1,13 +1,17 @@
 //! Finds a change of `volumes` after which an app doesn't find its present data, and a change of
 //! `files` that its volume hides.
 
+use std::collections::BTreeMap;
+
 use domain_fleet::facts::Facts;
+use domain_fleet::volume_copy::{MOUNT_PATH, StoredVolume};
+use domain_spec::app::device::disk_path;
 use domain_spec::app::mount::is_within;
-use domain_spec::app::{AppSpec, StackMount, volume_name};
+use domain_spec::app::{AppSpec, AppType, Extension, StackMount, key, volume_name};
 use domain_spec::stack;
 use domain_spec::value::issue::{Issue, attribute, element};
 
-use super::image_volumes::unkept;
+use super::image_volumes::{mounts_tmpfs, unkept};
 
 /// Data that an app has now, and won't find after a change.
 #[derive(Debug, PartialEq, Eq)]
@@ -17,8 +21,130 @@ pub struct LeftBehind {
     pub issue: Issue,
 }
 
-/// Returns each VOLUME of the image that `spec` keeps and `before` doesn't. Its data ends with the running workload.
-pub fn first_kept(spec: &AppSpec, before: &AppSpec, facts: &Facts) -> Vec<LeftBehind> {
+/// Returns the paths at which `spec` mounts data.
+fn data_paths(spec: &AppSpec) -> impl Iterator<Item = &str> {
+    let own = spec.volumes.values().map(|one| one.path.as_str());
+    own.chain(spec.stack_volumes.values().map(|one| one.path.as_str()))
+        .chain(spec.mounts.values().map(|one| one.path.as_str()))
+}
+
+/// Returns the path of each new volume that gets what a workload of `before` has there on its root disk, by key.
+pub fn carried<'a>(spec: &'a AppSpec, before: &AppSpec) -> BTreeMap<&'a str, &'a str> {
+    let is_container =
+        |one: &AppSpec| one.r#type == AppType::GenericExclusive && one.image.is_oci();
+    let is_mounted = |path: &str| {
+        let disks = before.workload.devices.values().filter_map(disk_path);
+        let caches = before.workload.tmpfs.keys().map(String::as_str);
+        let mut all = data_paths(before).chain(disks).chain(caches);
+        all.any(|top| top != "/" && is_within(path, top))
+    };
+    let volumes = spec.volumes.iter().filter(|(name, volume)| {
+        spec.name == before.name
+            && is_container(spec)
+            && is_container(before)
+            && !before.volumes.contains_key(*name)
+            && !is_mounted(&volume.path)
+    });
+    volumes
+        .map(|(name, volume)| (name.as_str(), volume.path.as_str()))
+        .collect()
+}
+
+/// Returns the data on the root disk that a first mount doesn't get. It ends with the running workload.
+/// `stored` are the volumes that exist. The volume of a stopped app isn't filled.
+pub fn first_kept(
+    spec: &AppSpec,
+    before: &AppSpec,
+    facts: &Facts,
+    stored: &[StoredVolume],
+    is_stopped: bool,
+) -> Vec<LeftBehind> {
+    let can_fill = facts
+        .server
+        .extensions
+        .contains(Extension::INITIAL_COPY.name)
+        && !mounts_tmpfs(&facts.server)
+        && !is_stopped;
+    let (mut left, mut filled) = (Vec::new(), Vec::new());
+    for (name, path) in carried(spec, before) {
+        let has =
+            |one: &StoredVolume, key, value| one.config.get(key).is_some_and(|own| own == value);
+        // A volume in use is that of an interrupted rollout.
+        let old = stored.iter().find(|one| {
+            has(one, key::APP, spec.name.as_str())
+                && has(one, key::VOLUME, name)
+                && !has(one, key::NEW, "true")
+                && one.users.is_empty()
+        });
+        left.extend(old.map(|old| hidden_by(&spec.name, path, old)));
+        filled.extend((can_fill || old.is_some()).then_some(path));
+    }
+    let mut others = unfilled(spec, before, facts);
+    others.retain(|one| !filled.iter().any(|top| is_within(&one.data, top)));
+    left.into_iter().chain(others).collect()
+}
+
+/// Returns each volume that an earlier app of this name has left at a path where the new app gets an empty one.
+pub fn left_by_destroy(spec: &AppSpec, stored: &[StoredVolume]) -> Vec<LeftBehind> {
+    let own = stored.iter().filter_map(|one| {
+        let (key, path) = (one.config.get(key::VOLUME)?, one.config.get(MOUNT_PATH)?);
+        (one.name == volume_name(&spec.name, None, key)).then_some((one, key, path))
+    });
+    let own = Vec::from_iter(own);
+    let left = own.iter().filter_map(|(old, key, path)| {
+        let (new, _) = spec.volumes.iter().find(|(_, new)| new.path == **path)?;
+        let is_replaced =
+            !spec.volumes.contains_key(*key) && own.iter().all(|(_, key, _)| *key != new);
+        is_replaced.then(|| LeftBehind {
+            data: old.name.clone(),
+            issue: Issue::new(
+                element("volumes", new),
+                format!(
+                    "App {} starts without its earlier data in {path:?}",
+                    spec.name
+                ),
+                format!(
+                    "That data is in {}. To use it, rename the volume {new} to {key}.",
+                    old.name
+                ),
+            ),
+        })
+    });
+    left.collect()
+}
+
+/// Returns what a new generation may lose if nobody knows the VOLUMEs of its image.
+pub fn unknown_volumes(spec: &AppSpec, before: &AppSpec) -> Option<LeftBehind> {
+    let is_new_generation = spec.unsized_hash() != before.unsized_hash();
+    (spec.image.is_oci() && is_new_generation).then(|| LeftBehind {
+        data: "/".to_owned(),
+        issue: Issue::new(
+            attribute("image"),
+            format!("App {} may have data outside its volumes", spec.name),
+            "The provider can't read from the registry which paths the image declares as a VOLUME. Try again \
+             when the registry answers.",
+        ),
+    })
+}
+
+fn hidden_by(app: &str, path: &str, old: &StoredVolume) -> LeftBehind {
+    let StoredVolume { pool, name, .. } = old;
+    let issue = Issue::new(
+        attribute("volumes"),
+        format!("App {app} starts without its present data in {path:?}"),
+        format!(
+            "The volume {name} exists already, so the app gets the older files in it. If a failed apply has left it, \
+             run `incus storage volume delete {pool} {name}`. The next apply then fills a new one."
+        ),
+    );
+    LeftBehind {
+        data: path.to_owned(),
+        issue,
+    }
+}
+
+/// Returns each VOLUME of the image that `spec` keeps and `before` doesn't.
+fn unfilled(spec: &AppSpec, before: &AppSpec, facts: &Facts) -> Vec<LeftBehind> {
     let Some(config) = &spec.image.config else {
         return Vec::new();
     };
@@ -75,7 +201,47 @@ pub fn new_paths(spec: &AppSpec, before: &AppSpec) -> Vec<LeftBehind> {
             )
         })
     });
-    changed.chain(new_subpaths(spec, before)).collect()
+    let changed = changed.chain(new_subpaths(spec, before));
+    changed
+        .chain(changed_mounts(spec, before))
+        .chain(covered_folders(spec, before))
+        .collect()
+}
+
+/// Returns each writable entry of `mounts` that is gone, or has another source.
+fn changed_mounts(spec: &AppSpec, before: &AppSpec) -> impl Iterator<Item = LeftBehind> {
+    let gone = before.mounts.values().filter(|old| {
+        let mut new = spec.mounts.values();
+        !old.read_only
+            && !new
+                .any(|new| new.path == old.path && new.source.to_string() == old.source.to_string())
+    });
+    gone.map(|old| LeftBehind {
+        data: old.path.clone(),
+        issue: Issue::new(
+            attribute("mounts"),
+            format!("App {} starts without its present data in {:?}", spec.name, old.path),
+            format!("The data stays in {}, which the app no longer mounts there. Copy it to its new place first.", old.source),
+        ),
+    })
+}
+
+/// Returns each new volume that hides a folder of another volume, or of a mount.
+fn covered_folders(spec: &AppSpec, before: &AppSpec) -> impl Iterator<Item = LeftBehind> {
+    let own = spec.volumes.values().map(|one| &one.path);
+    let paths = own.chain(spec.stack_volumes.values().map(|one| &one.path));
+    let new = paths.filter(|path| data_paths(before).all(|old| old != *path));
+    new.filter_map(|path| {
+        let top = data_paths(before).find(|top| is_within(path, top))?;
+        Some(LeftBehind {
+            data: path.clone(),
+            issue: Issue::new(
+                attribute("volumes"),
+                format!("App {} starts without its present data in {path:?}", spec.name),
+                format!("The new volume starts empty. It hides this folder of what the app mounts at {top:?}. Save the folder with `homelabctl cp` first."),
+            ),
+        })
+    })
 }
 
 fn new_subpaths(spec: &AppSpec, before: &AppSpec) -> impl Iterator<Item = LeftBehind> {

@@ -108,10 +108,10 @@ impl Loss {
             cause.as_str(),
             "If the data is only a cache, add the path to `workload.tmpfs`.",
         ];
-        if self.is_known {
+        if self.is_known && matches!(self.cause, Cause::Hidden { .. }) {
             detail.push("Copy the data out of the running workload before you apply.");
-        } else if self.had_data {
-            detail.push("If a new image has moved its data here, the app starts empty: read the image's release notes.");
+        } else if !self.is_known && self.had_data {
+            detail.push("Check the paths in `volumes` for a typo. If a new image has moved its data here, the app starts empty: read the image's release notes.");
         }
         detail.extend(self.needs_person().then_some(NEEDS_PERSON));
         let summary = format!("Each {event} of app {app} loses the data in {path:?}");

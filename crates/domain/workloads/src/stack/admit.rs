@@ -118,7 +118,8 @@ pub fn check_change(
     issues
 }
 
-const RENAME_ADVICE: &str = "To rename a stack with apps, add `lifecycle { create_before_destroy = true }` to it for that apply, and set `member` to its present member.";
+const RENAME_ADVICE: &str = "To rename a stack with apps, add `lifecycle { create_before_destroy = true }` to it for that apply, and set `member` to its present member. \
+    Its shared volumes start empty, so the apply refuses their apps until `start_without` names them.";
 
 /// Returns the warning of a plan that renames this stack. A provider can't see the `lifecycle` block.
 pub fn rename_warning(name: &str, fleet: &Fleet) -> Option<Issue> {

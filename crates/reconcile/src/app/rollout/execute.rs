@@ -3,6 +3,7 @@
 
 mod container;
 mod files;
+mod first_volume;
 mod owners;
 mod power;
 mod released;
@@ -97,6 +98,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
             }
             // If the workload was created stopped, write its files and then start it.
             if !starts {
+                Box::pin(first_volume::fill(template, place, name, volumes)).await?;
                 let files = Box::pin(files::with_edits(template, place, name, files)).await?;
                 provision(fence, template.spec, template.render, name, &files).await?;
                 if !template.is_stopped {
@@ -187,6 +189,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
                 agent::devices::remove_before_start(fence, name).await?;
             }
             if *with_files {
+                Box::pin(first_volume::fill(template, place, name, volumes)).await?;
                 root_disk::delete_undeclared_files(template, name).await?;
                 let (_, files) =
                     template.post(place, *generation, name, &[], None, Cards::default());

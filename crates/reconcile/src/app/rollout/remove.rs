@@ -1,6 +1,6 @@
 //! Removes a destroyed app: runs passes until the app's workloads are gone, and then deletes the app's records.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use domain_fleet::observation::{Observation, ObservedVolume};
@@ -19,6 +19,7 @@ use futures_util::FutureExt as _;
 use super::late::LateCreates;
 use super::pass::{Goal, Passes};
 use super::{Rollout, busy_instances};
+use crate::app::edited_files;
 use crate::cluster::Cluster;
 use crate::context::retry::retry_transient;
 use crate::error::{Error, RolloutError};
@@ -42,9 +43,21 @@ pub(super) struct Removal {
     volumes: Option<BTreeMap<String, Volume>>,
     /// The volumes to keep, because they may be copies of the app's data.
     copies: Vec<ObservedVolume>,
+    /// The workloads that have edited a declared file.
+    edited: BTreeSet<String>,
     late: LateCreates,
     /// Whether an interrupted rollout has left the instance that unpacks an image.
     has_unpacker: bool,
+}
+
+impl Removal {
+    /// Returns which workloads stay as rescue instances. `others` are those that a rollout would keep.
+    pub(super) fn to_rescue(&self, others: BTreeSet<String>) -> BTreeSet<String> {
+        match self.volumes {
+            Some(_) => BTreeSet::new(),
+            None => &others | &self.edited,
+        }
+    }
 }
 
 impl Rollout<'_> {
@@ -69,8 +82,12 @@ impl Rollout<'_> {
                 .flat_map(BTreeMap::keys)
                 .map(|volume| self.spec.volume_name(&Place::FIRST, volume)),
         );
+        let edited = edited_files::edited_workloads(self.cluster(), self.spec, self.found);
+        // A workload whose files Incus can't read must not stop a destroy.
+        let edited = self.deadline().run_step(Box::pin(edited)).await;
         let mut removal = Removal {
             volumes,
+            edited: edited.and_then(Result::ok).unwrap_or_default(),
             copies: Vec::new(),
             late: LateCreates::new(&self.work),
             has_unpacker: false,

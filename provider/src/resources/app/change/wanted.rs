@@ -1,6 +1,5 @@
 //! Converts OpenTofu's requests to the inputs of `reconcile::app`, before any request goes to Incus.
 
-use domain_spec::agent::AgentSettings;
 use domain_spec::app::AppSpec;
 use domain_spec::app::declared::SpecError;
 use reconcile::app::{ApplyRequest, Destroy};
@@ -25,7 +24,7 @@ pub(super) fn for_create(
         imported: Vec::new(),
         declaration: state::declaration(&request.planned),
         waits: request.planned.attr("wait").as_bool().unwrap_or(true),
-        agent_settings: agent_settings(&request.config),
+        agent_settings: super::super::model::agent_settings_with_secrets(&request.config),
     })
 }
 
@@ -44,7 +43,7 @@ pub(super) fn for_update(request: &UpdateRequest) -> Result<ApplyRequest, Diagno
         imported: import::imported_instances(&request.prior),
         declaration: state::declaration(&request.planned),
         waits: request.planned.attr("wait").as_bool().unwrap_or(true),
-        agent_settings: agent_settings(&request.config),
+        agent_settings: super::super::model::agent_settings_with_secrets(&request.config),
     })
 }
 
@@ -79,12 +78,4 @@ fn spec_of(config: &Value) -> Result<AppSpec, Diagnostics> {
         .detail("OpenTofu sent unknown values during the apply, which should never happen. Please report this as a bug.")
         .into()),
     }
-}
-
-fn agent_settings(config: &Value) -> AgentSettings {
-    super::super::model::agent_settings(config)
-        .with_joiner_key(config.attr("joiner_key_wo").as_str())
-        .with_receiver(
-            super::super::model::declared_receiver(config.attr("notify_wo")).read(&mut Vec::new()),
-        )
 }

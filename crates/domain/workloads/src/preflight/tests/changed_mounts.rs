@@ -1,12 +1,13 @@
 //! Tests the warnings about data that a change of `volumes` leaves behind.
 
-use domain_spec::app::Tmpfs;
+use domain_fleet::volume_copy::StoredVolume;
+use domain_spec::app::{Extension, Mount, MountSource, Tmpfs, key};
 
 use super::image_volumes::{app, incus};
-use crate::preflight::changed_mounts::{first_kept, new_paths};
+use crate::preflight::changed_mounts::{carried, first_kept, new_paths};
 
 #[test]
-fn the_first_volume_at_a_path_warns_about_the_data_that_is_there() {
+fn the_first_volume_of_a_stopped_app_warns_about_the_data_that_is_there() {
     for (old, new, warnings) in [
         (&[][..], &["/srv/data"][..], 1),
         (&[], &["/srv"], 1),
@@ -15,7 +16,7 @@ fn the_first_volume_at_a_path_warns_about_the_data_that_is_there() {
         (&["/srv/data"], &["/srv/data", "/other"], 0),
     ] {
         let (before, spec) = (app("/srv/data", old), app("/srv/data", new));
-        let found = first_kept(&spec, &before, &incus("7.0.2"));
+        let found = first_kept(&spec, &before, &incus("7.0.2"), &[], true);
         assert_eq!(found.len(), warnings, "{old:?} {new:?}");
         for left in found {
             assert_eq!(left.data, "/srv/data");
@@ -33,7 +34,7 @@ fn a_new_tmpfs_declares_the_data_a_cache() {
     let mut spec = before.clone();
     let tmpfs = &mut spec.workload.tmpfs;
     tmpfs.insert("/data".to_owned(), Tmpfs::default());
-    assert_eq!(first_kept(&spec, &before, &incus("7.0.2")), []);
+    assert_eq!(first_kept(&spec, &before, &incus("7.0.2"), &[], true), []);
 }
 
 #[test]
@@ -67,4 +68,67 @@ fn a_shared_volume_with_another_path_is_left_behind_too() {
         matches!(&found[..], [left] if left.data == "stack.media.files"),
         "{found:?}"
     );
+}
+
+#[test]
+fn a_first_volume_is_filled_unless_it_has_older_files() {
+    let (mut before, mut spec) = (app("/srv/data", &[]), app("/srv/data", &["/srv"]));
+    spec.image = "db:1".parse().expect("a reference");
+    spec.image.config = before.image.config.clone();
+    before.image = spec.image.clone();
+    let mut facts = incus("7.0.2");
+    facts
+        .server
+        .extensions
+        .insert(Extension::INITIAL_COPY.name.to_owned());
+    let (name, path) = carried(&spec, &before).pop_first().expect("a volume");
+    assert_eq!(path, "/srv");
+    assert_eq!(first_kept(&spec, &before, &facts, &[], false), []);
+    let keys = [(key::APP, spec.name.as_str()), (key::VOLUME, name)];
+    let old = StoredVolume {
+        config: keys
+            .map(|(key, value)| (key.to_owned(), value.to_owned()))
+            .into(),
+        ..StoredVolume::default()
+    };
+    let found = first_kept(&spec, &before, &facts, &[old], false);
+    assert!(
+        matches!(&found[..], [left] if left.data == "/srv"),
+        "{found:?}"
+    );
+}
+
+#[test]
+fn a_volume_inside_another_one_hides_its_folder() {
+    let (before, spec) = (
+        app("/srv", &["/srv"]),
+        app("/srv", &["/srv", "/srv/photos"]),
+    );
+    assert!(carried(&spec, &before).is_empty());
+    let found = new_paths(&spec, &before);
+    assert!(
+        matches!(&found[..], [left] if left.data == "/srv/photos"),
+        "{found:?}"
+    );
+}
+
+#[test]
+fn a_writable_mount_with_another_source_leaves_its_data_behind() {
+    let mounting = |source: &str, read_only| {
+        let mut spec = app("/srv", &[]);
+        let mount = Mount {
+            source: MountSource::Folder(source.to_owned()),
+            path: "/srv".to_owned(),
+            read_only,
+            shift: true,
+            same_everywhere: false,
+        };
+        spec.mounts.insert("files".to_owned(), mount);
+        spec
+    };
+    let count = |spec, before| new_paths(&spec, &before).len();
+    assert_eq!(count(mounting("/b", false), mounting("/a", false)), 1);
+    assert_eq!(count(app("/srv", &["/srv"]), mounting("/a", false)), 1);
+    assert_eq!(count(mounting("/a", true), mounting("/a", false)), 0);
+    assert_eq!(count(mounting("/b", true), mounting("/a", true)), 0);
 }

@@ -25,6 +25,9 @@ impl Owners<'_> {
     /// Sets the volumes' owners before the workload starts, if the server has the API extensions for that.
     pub(super) async fn before_start(&self) -> Result<(), Error> {
         for (at, change) in self.changes() {
+            if change.is_new {
+                volume::delete_lost_and_found(self.fence, at).await?;
+            }
             let Some(owner) = self.owner(change).await? else {
                 continue;
             };

@@ -1,6 +1,6 @@
 //! The fourth stage of a pass: executes the steps. The steps of one place run in order, and places run concurrently.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use domain_fleet::observation::{Observation, edits};
 use domain_spec::app::place::Place;
@@ -85,12 +85,11 @@ impl Passes<'_, '_> {
             Goal::Removed(_) => &CreateInputs::default(),
         };
         let last_good = rollout.found.last_good();
-        let to_rescue = match self.goal {
-            Goal::Declared(_) => {
-                let specs = Vec::from_iter(last_good.into_iter().chain([rollout.spec]));
-                edits::to_rescue(&specs, observation)
-            }
-            Goal::Removed(_) => BTreeSet::new(),
+        let specs = Vec::from_iter(last_good.into_iter().chain([rollout.spec]));
+        let to_rescue = edits::to_rescue(&specs, observation);
+        let to_rescue = match &self.goal {
+            Goal::Declared(_) => to_rescue,
+            Goal::Removed(removal) => removal.to_rescue(to_rescue),
         };
         let template = &Template {
             fence: rollout.fence(),

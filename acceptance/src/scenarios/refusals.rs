@@ -60,6 +60,15 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: first_volume::run,
     },
     Scenario {
+        name: "strict_refuses_an_upgrade_without_a_snapshot_and_a_changed_receiver",
+        proves: "An apply refuses another image for two replicas with volumes, and another `notify_wo` under the same version.",
+        group: "refusals",
+        needs: &[Need::Incus7],
+        seconds: 40,
+        tier: Tier::Scenarios,
+        run: strict::replicas_and_agent,
+    },
+    Scenario {
         name: "strict_refuses_to_remove_an_incusos_member",
         proves: "A removal and `-replace` fail until `allow_lockout` is applied.",
         group: "refusals",

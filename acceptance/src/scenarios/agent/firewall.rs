@@ -122,6 +122,10 @@ fn rules(site: &Site) -> Result<BTreeSet<String>> {
         .lines()
         .map(str::trim)
         .filter(is_rule)
+        .map(|line| {
+            line.trim_start_matches("elements = { ")
+                .trim_end_matches([',', ' ', '}'])
+        })
         .map(str::to_owned)
         .collect())
 }
@@ -149,9 +153,9 @@ fn flush(site: &Site) -> Result<BTreeSet<String>> {
 }
 
 fn expect_rules(site: &Site, expected: &BTreeSet<String>) -> Result<()> {
-    site.until("the rules are back", || {
-        Ok(rules(site)?.is_superset(expected))
-    })?;
+    let missing = || anyhow::Ok(expected - &rules(site)?);
+    site.until("the rules are back", || Ok(missing()?.is_empty()))
+        .with_context(|| format!("missing {:#?}", missing()))?;
     site.until("the status agrees", || {
         Ok(site.ctl("status")?.contains("Everything is as declared"))
     })

@@ -1,7 +1,6 @@
 //! Takes the household through upgrades, moves, changes of the members and a flush of their firewalls.
 
-use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use anyhow::{Result, ensure};
 
@@ -14,9 +13,6 @@ use crate::scenario::Context;
 use crate::scenarios::joins::site::CLIENT;
 
 const SPARE: &str = "m4";
-
-/// The time that an agent gets for its other tables, after it has loaded the first.
-const REPAIR_TIME: Duration = Duration::from_secs(15);
 
 pub(super) fn run(context: &Context) -> Result<()> {
     context.programs.agent()?;
@@ -98,17 +94,15 @@ fn flush(site: &Site) -> Result<()> {
         member.run(&["nft", "flush ruleset"], "")?;
     }
     let since = Instant::now();
-    table::expect_no_tunnel_from(site, &site.lan()?)?;
-    for member in members {
-        eventually("the agent has loaded its tables again", || {
-            member.run(&["nft", "list table inet homelab-private"], "")
-        })?;
-    }
+    site.check("all is closed after a flush", table::expect_closed(site));
+    eventually("the agents have loaded the rules of Incus", || {
+        table::expect_table(site)
+    })?;
     site.note(&format!(
-        "the tables are back {:.1?} after the flush",
+        "all works {:.1?} after the flush",
         since.elapsed()
     ));
-    sleep(REPAIR_TIME);
+    site.wait_for_status("Everything is as declared")?;
     table::check(site, "a flush of nftables");
     Ok(())
 }

@@ -29,7 +29,21 @@ pub(super) fn check(site: &Site, event: &str) {
     site.check(&format!("no tunnel from the LAN after {event}"), tunnel);
 }
 
-fn expect_table(site: &Site) -> Result<()> {
+pub(super) fn expect_table(site: &Site) -> Result<()> {
+    let wrong = wrong_cells(site)?;
+    ensure!(wrong.is_empty(), "{}", wrong.join("; "));
+    site.app("flows")?.sh("timeout 10 mosquitto_pub -h mqtt -t lamp -m on -q 1; timeout 10 wget -q -O - http://web | grep Caddy").map(drop)
+}
+
+/// Checks only the connections that must fail.
+pub(super) fn expect_closed(site: &Site) -> Result<()> {
+    let mut open = wrong_cells(site)?;
+    open.retain(|cell| cell.ends_with("should be no"));
+    ensure!(open.is_empty(), "{}", open.join("; "));
+    expect_no_tunnel_from(site, &site.lan()?)
+}
+
+fn wrong_cells(site: &Site) -> Result<Vec<String>> {
     let (broker, flows) = (site.app("broker")?, site.app("flows")?);
     let (private, first) = (broker.address("priv0")?, broker.address("eth0")?);
     let targets = [
@@ -60,9 +74,7 @@ fn expect_table(site: &Site) -> Result<()> {
         )
     });
     routes("delete")?;
-    let wrong = rows?.concat();
-    ensure!(wrong.is_empty(), "{}", wrong.join("; "));
-    flows.sh("timeout 10 mosquitto_pub -h mqtt -t lamp -m on -q 1; timeout 10 wget -q -O - http://web | grep Caddy").map(drop)
+    Ok(rows?.concat())
 }
 
 /// Tries all connections of one row at once, and describes those that differ from it.

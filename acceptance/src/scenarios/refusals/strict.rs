@@ -4,6 +4,7 @@ use anyhow::{Result, ensure};
 
 use crate::lab::{Incus, Kind, Lab, POOL};
 use crate::scenario::Context;
+use crate::scenarios::agent::site::agent;
 use crate::scenarios::{NOT_STRICT, exec_in, provider_for};
 use crate::workspace::{Run, Workspace};
 
@@ -162,6 +163,47 @@ pub(super) fn data(context: &Context) -> Result<()> {
         .succeeded()?
         .says("2 destroyed")
         .map(drop)
+}
+
+pub(super) fn replicas_and_agent(context: &Context) -> Result<()> {
+    context.programs.agent()?;
+    let lab = Lab::up_with("strict-replicas", 1, Incus::V7)?;
+    lab.connect_default_profile()?;
+    let (registry, workspace) = (lab.registry()?, workspace(context, &lab)?);
+    for tag in ["1", "2"] {
+        registry.push_as("db", tag, Kind::WithVolume("/srv"), tag)?;
+    }
+    let app = |tag: u8, more: &str| {
+        format!(
+            r#"resource "homelab_app" "db" {{
+  name     = "db"
+  replicas = 2
+  image    = {{ reference = "{}/db:{tag}" }}
+  volumes  = {{ data = {{ path = "/srv" }} }}
+  health   = {{ min_healthy_time = "1s" }}
+  workload = {{ stop_grace_period = "1s" }}
+  {more}
+}}
+"#,
+            registry.server()
+        )
+    };
+    let consent = "snapshot_before_upgrade = false";
+    workspace.deploy(&app(1, ""))?;
+    expect_refusal(&workspace, &app(2, ""), consent)?;
+    workspace.deploy(&app(2, consent))?;
+
+    let notifying = |format: &str, version: u8| {
+        agent(&format!(
+            "  health = {{ min_healthy_time = \"1s\" }}\n  notify_wo_version = {version}\n  \
+             notify_wo = {{ url = \"http://10.99.0.254:9/alerts\", format = \"{format}\" }}\n"
+        ))
+    };
+    workspace.deploy(&notifying("json", 1))?;
+    workspace.expect_empty_plan()?;
+    expect_refusal(&workspace, &notifying("ntfy", 1), "notify_wo_version = 2")?;
+    workspace.deploy(&notifying("ntfy", 2))?;
+    workspace.destroy_after_empty_plan()
 }
 
 pub(super) fn lockout(context: &Context) -> Result<()> {

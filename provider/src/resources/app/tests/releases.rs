@@ -27,8 +27,12 @@ fn a_declaration_is_published_as_earlier_releases_did() {
         let mut spec = model::declared(&object)
             .spec()
             .expect("a sound declaration");
-        let mut published: AppSpec =
-            serde_json::from_value(case["spec"].clone()).expect("a document");
+        let mut document = case["spec"].to_string();
+        // The default image of restic follows its releases.
+        if case["declared"]["backup"]["image"].is_null() {
+            document = document.replace("restic/restic:0.18.0", "restic/restic:0.20.0");
+        }
+        let mut published: AppSpec = serde_json::from_str(&document).expect("a document");
         // Ignore the fields that only an apply sets. Also ignore the agent's image, which differs by release.
         (published.image.digest, published.secrets_revision) = (None, None);
         (published.image.config, published.image.process_model) = Default::default();

@@ -153,7 +153,8 @@ pub(super) fn to_json(point: &Point) -> serde_json::Value {
         .map(|(app, image)| (app, image.reference.as_str()))
         .collect();
     let member = Some(&point.member).filter(|member| !member.is_empty());
-    json!({ "id": point.id, "kind": point.kind, "at": clock::rfc3339(point.at), "member": member, "images": images, "took_ms": point.took_ms })
+    let expires = point.expires.map(clock::rfc3339);
+    json!({ "id": point.id, "kind": point.kind_name(), "at": clock::rfc3339(point.at), "expires": expires, "member": member, "images": images, "took_ms": point.took_ms })
 }
 
 pub(super) async fn snapshots(args: Snapshots) -> Result<String> {
@@ -185,11 +186,12 @@ pub(super) async fn snapshots(args: Snapshots) -> Result<String> {
             Vec::from_iter(point.images.values().map(|image| image.reference.as_str())).join(", ");
         let time = clock::rfc3339(Moment(point.at.0 / 1000 * 1000));
         if point.is_left_behind() {
-            return [&point.id, "unused", "", "", &point.member, ""].map(str::to_owned);
+            return [&point.id, "unused", "", "", &point.member, "", ""].map(str::to_owned);
         }
+        let expires = (point.expires).map(|at| clock::rfc3339(Moment(at.0 / 1000 * 1000)));
         [
             point.id.clone(),
-            point.kind.as_str().to_owned(),
+            point.kind_name().to_owned(),
             time,
             in_seconds(clock::now(), point.at),
             if foreign.contains(&point.id) {
@@ -198,9 +200,12 @@ pub(super) async fn snapshots(args: Snapshots) -> Result<String> {
                 point.member.clone()
             },
             images,
+            expires.unwrap_or_default(),
         ]
     };
-    let head = ["ID", "KIND", "TIME", "AGE", "MEMBER", "IMAGES"].map(str::to_owned);
+    let has_retired = points.iter().any(|point| point.expires.is_some());
+    let expires = if has_retired { "EXPIRES" } else { "" };
+    let head = ["ID", "KIND", "TIME", "AGE", "MEMBER", "IMAGES", expires].map(str::to_owned);
     Ok(text::table(
         [head].into_iter().chain(points.iter().map(row)).collect(),
     ))

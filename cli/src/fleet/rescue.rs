@@ -11,7 +11,7 @@ use super::{Result, interruptible, text};
 
 #[derive(Args)]
 pub(crate) struct DeleteRescue {
-    /// The rescue volumes, as `homelabctl status` names them. The id of a rescue in `homelabctl snapshots` stands for all its volumes
+    /// The rescue volumes, as `homelabctl status` names them. The id of a rescue or a retired set in `homelabctl snapshots` stands for all its volumes
     #[arg(required_unless_present = "outage", value_name = "VOLUME")]
     volumes: Vec<String>,
     /// Delete all rescue volumes that failovers have left on this member. Those that must stay don't keep the others

@@ -40,7 +40,7 @@ pub(crate) struct Restore {
     /// Begin although the files are larger than the free space, for example because the pool compresses them
     #[arg(long)]
     skip_space_check: bool,
-    /// Restore the copy of an unfinished move, although the apps were writing while it was made
+    /// Restore a copy that may be torn: that of an unfinished move, or a retired one
     #[arg(long)]
     allow_inconsistent: bool,
     /// Only print what the restore would do
@@ -103,7 +103,10 @@ pub(super) async fn run(args: Restore) -> Result<String> {
         catalog::read(&context.cluster, &unit, None).await?,
     );
     let rescue = after.local.iter().rfind(|one| {
-        one.kind == PointKind::Rescue && one.snapshot.is_none() && one.at >= plan.since
+        one.kind == PointKind::Rescue
+            && !one.is_retired
+            && one.snapshot.is_none()
+            && one.at >= plan.since
     });
     let verb = if site.fleet.stopped_notice(&unit).is_some() {
         "has"

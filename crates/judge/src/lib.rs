@@ -42,7 +42,7 @@ pub enum Place {
     Rescue {
         member: String,
     },
-    /// A standby copy. It counts only for values whose other stores were on a destroyed disk.
+    /// A standby copy or a retired volume. It counts only for values whose other stores were on a destroyed disk.
     Copy {
         member: String,
     },

@@ -148,6 +148,10 @@ async fn execute(
             Box::pin(protection::catalog::forget_lost_copies(context)).await,
             "checking the copies".to_owned(),
         ),
+        Task::Collect => (
+            Box::pin(protection::collector::run(context, clock::now())).await,
+            "deleting retired volumes".to_owned(),
+        ),
         Task::SetAutostart(changes) => (
             Box::pin(protection::autostart::set_and_record(context, &changes)).await,
             "changing the autostart".to_owned(),

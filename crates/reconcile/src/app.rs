@@ -148,6 +148,9 @@ fn apply_for(
             Ok(applied) => {
                 hold::after_success(cluster, &fleet, app).await;
                 private_network::sweep(context).await;
+                if fleet.agent().is_none() {
+                    crate::protection::collector::run_or_log(context, clock::now()).await;
+                }
                 // An interrupted start may have left the autostart off.
                 if fleet.agent().is_none() && !applied.observation.started_by_agent.is_empty() {
                     let _ = Box::pin(power::sync_autostart(context, app)).await;

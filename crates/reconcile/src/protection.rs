@@ -6,6 +6,7 @@
 pub(crate) mod autostart;
 pub mod backup;
 pub mod catalog;
+pub mod collector;
 pub(crate) mod disposal;
 pub(crate) mod fetch;
 pub mod files;

@@ -112,7 +112,7 @@ pub async fn delete(context: &Context, leftovers: &Leftovers) -> Result<(), Erro
         ignore_not_found(fence.finish(instance::delete(project, name)).await)?;
     }
     for volume in &leftovers.volumes {
-        volume_copy::delete(&fence, volume).await?;
+        volume_copy::delete_temporary(&fence, volume).await?;
     }
     for fingerprint in &leftovers.images {
         ignore_not_found(fence.finish(image::delete(project, fingerprint)).await)?;
@@ -127,6 +127,10 @@ pub async fn delete(context: &Context, leftovers: &Leftovers) -> Result<(), Erro
         ignore_not_found(fence.send(project::delete(name)).await)?;
     }
     for volume in &leftovers.data {
+        #[expect(
+            clippy::disallowed_methods,
+            reason = "the user has passed --delete-data"
+        )]
         volume_copy::delete(&fence, volume).await?;
     }
     Ok(())

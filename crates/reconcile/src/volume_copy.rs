@@ -13,7 +13,6 @@ use incus::Request;
 use incus::storage::copy::{self, CopySource};
 use incus::storage::volume;
 
-use crate::app::rollout::execute;
 use crate::app::volume::{Location, configure};
 use crate::cluster::Cluster;
 use crate::context::fence::Fence;
@@ -221,9 +220,40 @@ pub(crate) async fn create(fence: &Fence<'_>, new: &StoredVolume) -> Result<(), 
     fence.send(on(request, &new.member)).await
 }
 
+/// Deletes a volume or a kept root disk, with all its data. Treats a missing one as success.
 pub(crate) async fn delete(fence: &Fence<'_>, volume: &StoredVolume) -> Result<(), Error> {
     let at = location(volume);
-    execute::delete_volume(fence, at.pool, at.name, at.member).await
+    if is_root_disk(at.name) {
+        return Box::pin(root_disk::delete(fence, at)).await;
+    }
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "each caller of this function says why"
+    )]
+    let request = volume::delete(at.pool, at.name).project(&fence.cluster().project);
+    match fence.send(at.aim(request)).await {
+        Err(Error::Incus(error)) if error.is_not_found() || error.is_interrupted() => Ok(()),
+        answer => answer,
+    }
+}
+
+/// Like [`delete`], but refuses a volume that may hold data of its own.
+pub(crate) async fn delete_temporary(
+    fence: &Fence<'_>,
+    volume: &StoredVolume,
+) -> Result<(), Error> {
+    let roles = [Role::Cache, Role::Backup, Role::Scratch];
+    if roles.iter().all(|role| role.set_of(volume).is_none()) {
+        return Err(Error::refused(format!(
+            "volume {} is no temporary volume",
+            volume.name
+        )));
+    }
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "it is a cache, or a clone for a reader"
+    )]
+    delete(fence, volume).await
 }
 
 /// Gives a volume another role. A request that arrives late must not change the next volume with this name, so the new keys

@@ -13,6 +13,7 @@ pub mod moves;
 pub mod observation;
 pub mod operation;
 pub mod report;
+pub mod retired;
 pub mod root_disk;
 pub mod site;
 pub mod store;

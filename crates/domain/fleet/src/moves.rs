@@ -73,7 +73,7 @@ pub struct MoveRecord {
     pub restarts: u32,
     /// The ids of the copies whose old volumes can go once the app is healthy.
     pub retired: BTreeSet<String>,
-    /// The ids of the copies whose old volumes the clean-up deletes.
+    /// The ids of the copies whose old volumes the clean-up retires.
     pub deletable: BTreeSet<String>,
     #[serde(flatten)]
     pub unknown: UnknownFields,
@@ -99,7 +99,7 @@ pub enum Phase {
     Starting,
     /// Unlocks the entries, and starts the old workloads.
     RollingBack,
-    /// Deletes the copies and snapshots, and the old volumes of a healthy app.
+    /// Deletes the snapshots. Retires the copies, and the old volumes of a healthy app.
     CleaningUp,
 }
 

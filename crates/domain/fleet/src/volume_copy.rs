@@ -58,8 +58,10 @@ pub enum Role {
     Copy,
     /// A clone of a good snapshot, which is about to become the live volume.
     Clone,
-    /// A volume that was live before.
+    /// A volume that was live before. It stays until the user deletes it.
     Rescue,
+    /// An old volume or a copy that nothing needs any more. The collector deletes it later.
+    Retired,
     /// The target of the scheduled refreshes.
     Standby,
     /// A clone that restic reads.
@@ -74,6 +76,10 @@ impl StoredVolume {
     /// Whether a workload on `member` can use the volume.
     pub fn is_on(&self, member: &str) -> bool {
         self.member.is_empty() || self.member == member
+    }
+
+    pub fn is_at(&self, pool: &str, name: &str, member: Option<&str>) -> bool {
+        self.pool == pool && self.name == name && self.member == member.unwrap_or_default()
     }
 
     /// Returns the command with which a user deletes the volume, in backticks.
@@ -123,6 +129,7 @@ impl Role {
             Self::Copy => "copy",
             Self::Clone => "clone",
             Self::Rescue => "rescue",
+            Self::Retired => "retired",
             Self::Standby => "standby",
             Self::Backup => "backup",
             Self::Cache => "cache",
@@ -233,7 +240,7 @@ impl VolumeCopy {
     }
 
     /// Returns the change of keys that turns a live volume into a rescue volume. An empty value removes a key.
-    pub fn retirement(&self, source: &Source) -> Config {
+    pub fn rescue_keys(&self, source: &Source) -> Config {
         let removed = source.keys.keys().map(|key| (key.clone(), String::new()));
         removed
             .chain(self.role_keys(Role::Rescue, source))
@@ -277,6 +284,10 @@ pub(crate) fn set_in_name(name: &str) -> Option<&str> {
 pub fn cache_name(unit: &Unit, project: &str) -> String {
     let id = format!("{:08x}", stable_hash(&format!("{project}/{unit}")));
     VolumeCopy::prefix(Role::Cache, &id) + "0"
+}
+
+pub fn is_retired(name: &str) -> bool {
+    name.starts_with("homelab.retired.")
 }
 
 pub fn is_cache(name: &str) -> bool {

@@ -12,7 +12,7 @@ use domain_spec::stack;
 use crate::data::point::Point;
 use crate::store::Fleet;
 use crate::unit::Unit;
-use crate::volume_copy::{Source, cache_name, set_in_name};
+use crate::volume_copy::{Source, cache_name, is_retired, set_in_name};
 
 /// After this time without a heartbeat, no request of ours is on its way to a member any more.
 const LONG_SILENCE: Duration = Duration::from_secs(120);
@@ -27,6 +27,8 @@ pub struct VolumeScope {
     others: Option<BTreeSet<String>>,
     /// A stack keeps the volumes of its destroyed apps, and only their config says so.
     is_stack: bool,
+    /// Whether to select the retired volumes of all units. No record says whose they are.
+    has_retired: bool,
 }
 
 impl VolumeScope {
@@ -65,8 +67,17 @@ impl VolumeScope {
         self
     }
 
+    #[must_use]
+    pub fn with_retired(mut self) -> Self {
+        self.has_retired = true;
+        self
+    }
+
     pub fn contains(&self, name: &str) -> bool {
         let set = set_in_name(name);
+        if is_retired(name) {
+            return self.has_retired || set.is_some_and(|set| self.own.contains(set));
+        }
         let is_unknown = self.others.as_ref().is_some_and(|others| {
             (set.is_some() || self.is_stack)
                 && !others.contains(name)

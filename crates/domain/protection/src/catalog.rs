@@ -3,6 +3,7 @@
 use domain_fleet::data::backup::stored::StoredBackup;
 use domain_fleet::data::point::{Point, PointKind};
 use domain_fleet::report::in_seconds;
+use domain_fleet::retired;
 use domain_fleet::site::Site;
 use domain_fleet::unit::Unit;
 use domain_fleet::volume_copy::Source;
@@ -10,7 +11,7 @@ use domain_spec::app::key;
 
 use super::backup::repository::Ownership;
 use super::report::last_backup;
-use super::{failed_upgrade, unused};
+use super::{collector, disposal, failed_upgrade, unused};
 
 #[derive(Debug, Clone)]
 pub struct Catalog {
@@ -50,7 +51,16 @@ impl Catalog {
             .chain(orphan.iter().map(|point| (unit, point)))
             .filter_map(|(owner, point)| catalog.select(owner, point))
             .filter(|point| point.exists(&site.volumes));
+        let retired = retired::sets(&site.volumes).into_iter().filter_map(|set| {
+            let mut point = catalog.select(&set.unit, &set.point)?;
+            let is_kept = collector::is_last_holder(&site.fleet, &site.volumes, &set);
+            point.expires = point.expires.filter(|_| !is_kept);
+            let is_recorded =
+                |(volume, _): &(_, _)| disposal::is_rescue(&site.fleet, &set.unit, volume);
+            (!set.volumes.iter().any(is_recorded)).then_some(point)
+        });
         catalog.local = selected
+            .chain(retired)
             .chain(from.and_then(|old| unused::point(site, old)))
             .collect();
         catalog
@@ -158,7 +168,20 @@ impl Catalog {
     /// Returns the point that is better than any backup.
     fn preferred(&self) -> Option<&Point> {
         match &self.from {
-            Some(_) => self.local.iter().find(|point| point.is_left_behind()),
+            Some(_) => {
+                // A destroy with `delete_volumes` leaves no live volume.
+                let is_destroyed = |point: &&Point| {
+                    let is_live =
+                        |old: &Source| self.site.volumes.iter().any(|one| one.name == old.name);
+                    point.is_retired
+                        && !point.may_be_torn
+                        && point.snapshot.is_none()
+                        && !point.volumes.iter().any(is_live)
+                };
+                let retired = self.local.iter().filter(is_destroyed);
+                let unused = self.local.iter().find(|point| point.is_left_behind());
+                unused.or(retired.max_by_key(|point| point.at))
+            }
             None => {
                 let id = &failed_upgrade::unrepaired(&self.site)?.id;
                 self.local.iter().find(|point| point.id == *id)

@@ -1,14 +1,20 @@
-//! Decides whether a copy of a unit's data may be deleted. Each clean-up of copies and old volumes asks [`decide`].
+//! Decides what a clean-up does with a copy of a unit's data. It deletes only a copy that has never held data of its own.
 
 use domain_fleet::data::DataRecord;
 use domain_fleet::data::point::PointKind;
 use domain_fleet::moves::MoveRecord;
 use domain_fleet::moves::volumes::Rename;
 use domain_fleet::observation::{Member, MemberStatus};
+use domain_fleet::retired::{RETIREMENT, Retirement};
 use domain_fleet::site::Site;
 use domain_fleet::store::Fleet;
 use domain_fleet::unit::Unit;
 use domain_fleet::volume_copy::{DATA_ID, DATA_OF, ORIGIN, ROLE, Role, Source, StoredVolume};
+use domain_spec::value::moment::Moment;
+
+use crate::collector;
+use crate::rescue::Inventory;
+use crate::retirement::{self, Retire};
 
 /// The work that cleans up.
 #[derive(Debug, Clone, Copy)]
@@ -17,10 +23,6 @@ pub enum Occasion<'a> {
     Round(&'a Site),
     /// A move, a restore or a failover.
     Move(&'a MoveRecord, &'a Site),
-    /// A destroy that has deleted the live volumes with these names.
-    Destroy(&'a [String]),
-    /// The volume's member is about to leave the cluster, which has these members and volumes.
-    Removal(&'a [Member], &'a [StoredVolume]),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,6 +30,8 @@ pub enum Disposal {
     Keep,
     /// The copy is the last holder of its data, and becomes a rescue volume.
     Rescue(Box<Rename>),
+    Retire(Box<Retire>),
+    /// The copy has never been complete, or its source still exists.
     Delete,
 }
 
@@ -58,36 +62,93 @@ pub fn decide(
             _ => Disposal::Rescue(Box::new(rename)),
         };
     }
-    let may_delete = match (occasion, Role::Standby.set_of(volume)) {
-        (Occasion::Round(_), Some(set)) => record.is_some_and(|record| is_displaced(record, set)),
-        (Occasion::Destroy(deleted), Some(_)) => volume
-            .config
-            .get(ORIGIN)
-            .is_some_and(|origin| deleted.contains(origin)),
-        (Occasion::Removal(members, volumes), Some(set)) => {
-            let is_elsewhere = |live: &&StoredVolume| {
-                let is_online = |one: &Member| one.status == MemberStatus::Online;
-                volume.config.get(ORIGIN) == Some(&live.name)
-                    && live.member != volume.member
-                    && !fleet.is_outdated(live)
-                    && members
-                        .iter()
-                        .any(|one| one.name == live.member && is_online(one))
-            };
-            // A failover or a restore may be cloning the copy.
-            volume.users.is_empty()
-                && fleet.unreadable_of(unit).is_none()
-                && fleet.moving_units().all(|other| other != *unit)
-                && (record.zip(volumes.iter().find(is_elsewhere)))
-                    .is_some_and(|(record, live)| has_only_data_of(record, set, live))
-        }
-        (Occasion::Move(moving, site), None) => is_leftover(moving, site, volume),
-        _ => false,
+    match (occasion, Role::Standby.set_of(volume)) {
+        (Occasion::Round(site), Some(set)) => match record {
+            Some(record) if !is_displaced(record, set) => Disposal::Keep,
+            Some(record) if record.incomplete_set.as_deref() == Some(set) => Disposal::Delete,
+            Some(_) => Disposal::Retire(Box::new(retirement::of_copy(
+                site,
+                unit,
+                (volume, set),
+                None,
+            ))),
+            None => Disposal::Keep,
+        },
+        (Occasion::Move(moving, site), None) => of_move(moving, site, volume),
+        _ => Disposal::Keep,
+    }
+}
+
+/// Decides about the copies and clones that `moving`, or an earlier move of its unit, has left.
+fn of_move(moving: &MoveRecord, site: &Site, volume: &StoredVolume) -> Disposal {
+    let copy = Role::Copy.set_of(volume);
+    let Some(set) = copy.or(Role::Clone.set_of(volume)) else {
+        return Disposal::Keep;
     };
-    if may_delete {
-        Disposal::Delete
+    let is_own = set == moving.copy.id;
+    // A failed attempt may have filled the pool, so it must not wait for the collector.
+    let has_no_data = match &moving.restore {
+        Some(restore) => {
+            restore.point.kind == PointKind::Backup || restore.point.exists(&site.volumes)
+        }
+        None => copy.is_some() && moving.copy.rounds == 0,
+    };
+    if is_own && has_no_data {
+        return Disposal::Delete;
+    }
+    let snapshot = (is_own && copy.is_some()).then(|| moving.copy.snapshot(moving.copy.rounds));
+    let retire = retirement::of_copy(site, &moving.unit, (volume, set), snapshot);
+    Disposal::Retire(Box::new(retire))
+}
+
+/// Decides about a standby's copy after a destroy has retired the live volumes with the names `deleted`.
+pub fn of_destroy(
+    fleet: &Fleet,
+    unit: &Unit,
+    volume: &StoredVolume,
+    deleted: &[String],
+    now: Moment,
+) -> Disposal {
+    let origin = volume.config.get(ORIGIN);
+    if is_rescue(fleet, unit, volume) {
+        Disposal::Rescue(Box::new(rescue(volume, Role::Standby)))
+    } else if origin.is_some_and(|origin| deleted.contains(origin)) {
+        Disposal::Retire(Box::new(retirement::of_destroyed(unit, volume, now, now)))
     } else {
         Disposal::Keep
+    }
+}
+
+/// Whether a standby's copy or a retired volume may go with its member, which is about to leave the cluster.
+pub fn is_spare(inventory: &Inventory<'_>, unit: &Unit, volume: &StoredVolume) -> bool {
+    let Inventory {
+        fleet,
+        members,
+        volumes,
+    } = *inventory;
+    let is_elsewhere = |other: &&StoredVolume| {
+        let is_online =
+            |one: &Member| one.name == other.member && one.status == MemberStatus::Online;
+        other.member != volume.member && members.iter().any(is_online)
+    };
+    // A failover or a restore may be cloning the copy.
+    let is_idle = volume.users.is_empty()
+        && fleet.unreadable_of(unit).is_none()
+        && fleet.moving_units().all(|other| other != *unit);
+    if !is_idle || is_rescue(fleet, unit, volume) {
+        return false;
+    }
+    match (Role::Standby.set_of(volume), Retirement::of(volume)) {
+        (Some(set), _) => {
+            let live = retirement::live_volume(fleet, volumes, volume).filter(is_elsewhere);
+            (fleet.data_of(unit).zip(live))
+                .is_some_and(|(record, live)| has_only_data_of(record, set, live))
+        }
+        (None, Some(retirement)) => retirement.successor.is_none_or(|lineage| {
+            collector::successor(fleet, volumes, volume, &lineage)
+                .is_some_and(|successor| is_elsewhere(&successor))
+        }),
+        (None, None) => false,
     }
 }
 
@@ -107,11 +168,13 @@ pub fn copies_at_risk(record: &DataRecord, moving: &MoveRecord, site: &Site) -> 
 }
 
 /// Returns the rename that turns a volume with `role` into a rescue volume.
-fn rescue(volume: &StoredVolume, role: Role) -> Rename {
+pub(crate) fn rescue(volume: &StoredVolume, role: Role) -> Rename {
     let rescue = Role::Rescue.as_str();
     Rename {
         volume: volume.clone(),
-        keys: [(ROLE.to_owned(), rescue.to_owned())].into(),
+        keys: [(ROLE, rescue), (RETIREMENT, "")]
+            .map(|(key, value)| (key.to_owned(), value.to_owned()))
+            .into(),
         name: volume.name.replacen(role.as_str(), rescue, 1),
     }
 }
@@ -129,10 +192,12 @@ pub(crate) fn is_rescue(fleet: &Fleet, unit: &Unit, volume: &StoredVolume) -> bo
 
 /// Returns the role in the name of a copy that a rescue point needs.
 fn role_before_rescue(record: &DataRecord, volume: &StoredVolume) -> Option<Role> {
-    [Role::Standby, Role::Copy].into_iter().find(|role| {
-        role.set_of(volume)
-            .is_some_and(|set| record.needs_set(PointKind::Rescue, set))
-    })
+    [Role::Standby, Role::Copy, Role::Retired]
+        .into_iter()
+        .find(|role| {
+            role.set_of(volume)
+                .is_some_and(|set| record.needs_set(PointKind::Rescue, set))
+        })
 }
 
 /// Whether newer copies have displaced a set of the standby, or the set has never been complete.
@@ -159,20 +224,6 @@ fn has_only_data_of(record: &DataRecord, set: &str, live: &StoredVolume) -> bool
             current.is_some_and(|copy| copy.id == set && copy.volumes.iter().any(is_same_data))
                 || is_displaced(record, set)
         }
-    }
-}
-
-/// Whether `volume` is a temporary volume of a move, or an old volume whose successor exists and answers.
-fn is_leftover(moving: &MoveRecord, site: &Site, volume: &StoredVolume) -> bool {
-    let set = |role: Role| role.set_of(volume).filter(|_| role.is_role_of(volume));
-    let is_successor = |live: &StoredVolume| {
-        volume.config.get(ORIGIN) == Some(&live.name)
-            && site.is_reachable(&live.member)
-            && !site.fleet.is_outdated(live)
-    };
-    match set(Role::Rescue) {
-        Some(id) => moving.deletable.contains(id) && site.volumes.iter().any(is_successor),
-        None => set(Role::Copy).or(set(Role::Clone)).is_some(),
     }
 }
 

@@ -8,6 +8,7 @@ pub mod advice;
 pub mod autostart;
 pub mod backup;
 pub mod catalog;
+pub mod collector;
 pub mod disposal;
 pub mod duty;
 pub mod failed_upgrade;
@@ -22,6 +23,7 @@ pub mod recovery;
 pub mod report;
 pub mod rescue;
 pub mod restore_test;
+pub mod retirement;
 pub mod snapshot;
 pub mod standby;
 #[cfg(test)]

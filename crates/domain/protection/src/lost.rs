@@ -131,9 +131,10 @@ fn rescue_advice(
     let rescue = fleet
         .data_of(unit)?
         .newest(PointKind::Rescue)
-        .find(has_volume)?;
+        .filter(has_volume)
+        .min_by_key(|point| point.is_retired && (point.may_be_torn || point.snapshot.is_some()))?;
     // A move has copied this while the apps wrote to it.
-    if rescue.snapshot.as_deref().is_some_and(is_own_snapshot) {
+    if rescue.may_be_torn || rescue.snapshot.as_deref().is_some_and(is_own_snapshot) {
         return Some(format!(
             " `homelabctl snapshots {}` also lists the copy of an unfinished move, which may be inconsistent.",
             unit.argument()

@@ -1,14 +1,15 @@
-//! Decides whether a person may delete a rescue volume.
+//! Decides whether a person may delete a rescue volume, or a retired volume before it expires.
 
 use std::collections::BTreeSet;
 
 use domain_fleet::data::point::PointKind;
 use domain_fleet::observation::{Member, MemberStatus};
+use domain_fleet::retired::Retirement;
 use domain_fleet::store::Fleet;
 use domain_fleet::unit::Unit;
 use domain_fleet::volume_copy::{DATA_OF, ORIGIN, Role, StoredVolume, VolumeCopy, counter};
 
-use crate::{disposal, lost};
+use crate::{collector, disposal, lost};
 
 /// What a person asks to delete.
 #[derive(Debug, Clone, Default)]
@@ -130,7 +131,8 @@ impl Inventory<'_> {
         let sets = points
             .filter(|one| one.kind == PointKind::Rescue && one.id == name)
             .filter_map(|one| one.set.as_deref());
-        let prefixes = Vec::from_iter(sets.map(|set| VolumeCopy::prefix(Role::Rescue, set)));
+        let mut prefixes = Vec::from_iter(sets.map(|set| VolumeCopy::prefix(Role::Rescue, set)));
+        prefixes.push(VolumeCopy::prefix(Role::Retired, name));
         let names = self.volumes.iter().map(|one| one.name.clone());
         let found = BTreeSet::from_iter(
             names.filter(|one| prefixes.iter().any(|prefix| one.starts_with(prefix))),
@@ -164,11 +166,17 @@ impl Inventory<'_> {
     fn rescue(&self, volume: &StoredVolume) -> Option<Rescue> {
         let unit = Unit::parse(volume.config.get(DATA_OF)?)?;
         let origin = volume.config.get(ORIGIN)?.clone();
-        disposal::is_rescue(self.fleet, &unit, volume).then(|| Rescue {
-            risk: self.risk(&unit, volume, &origin),
+        let risk = if disposal::is_rescue(self.fleet, &unit, volume) {
+            self.risk(&unit, volume, &origin)
+        } else {
+            Role::Retired.set_of(volume)?;
+            self.risk_of_retired(volume, &origin)
+        };
+        Some(Rescue {
             volume: volume.clone(),
             unit,
             origin,
+            risk,
         })
     }
 
@@ -224,7 +232,20 @@ impl Inventory<'_> {
             .map(|_| "`homelabctl status` reports lost data".to_owned())
     }
 
-    /// Whether a restore or a failover has retired `volume`, although `live` comes from neither.
+    fn risk_of_retired(&self, volume: &StoredVolume, origin: &str) -> Option<String> {
+        let lineage = Retirement::of(volume)?.successor?;
+        match collector::successor(self.fleet, self.volumes, volume, &lineage) {
+            Some(successor) => self.is_offline(successor).then(|| {
+                format!(
+                    "its newer data is on {}, which is offline",
+                    successor.member
+                )
+            }),
+            None => Some(format!("volume {origin} has lost its newer data")),
+        }
+    }
+
+    /// Whether a restore or a failover has replaced `volume`, although `live` comes from neither.
     fn was_recreated(&self, unit: &Unit, volume: &StoredVolume, live: &StoredVolume) -> bool {
         let record = self.fleet.data_of(unit).into_iter();
         let mut points = record.flat_map(|record| record.newest(PointKind::Rescue));

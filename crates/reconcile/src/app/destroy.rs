@@ -27,7 +27,7 @@ pub struct Destroy {
     pub app: String,
     /// The id of the configuration that requests the destroy.
     pub owner: Option<String>,
-    /// The volumes to delete, as the last apply declared them. `None` keeps all volumes.
+    /// The volumes to retire, as the last apply declared them. `None` keeps all volumes.
     pub volumes: Option<BTreeMap<String, Volume>>,
     /// Whether to keep an app whose create never finished, so that the next apply can finish creating the app.
     pub keeps_unfinished: bool,
@@ -108,6 +108,7 @@ pub async fn destroy(context: &Context, destroy: Destroy) -> Result<Destroyed, E
     let _ = hold::end(cluster, &fleet, |hold| hold.app.as_deref() == Some(app)).await;
     let _ = store::sweep(cluster, &fleet, (Kind::App, app), clock::now()).await;
     crate::private_network::sweep(context).await;
+    crate::protection::collector::run_after_destroy(context).await;
     Ok(Destroyed::Gone(removed))
 }
 

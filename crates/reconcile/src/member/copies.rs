@@ -1,9 +1,9 @@
-//! Reads the standby copies of a member that leaves the cluster. `domain_protection::disposal` decides which may go.
+//! Reads the standby copies and the retired volumes of a member that leaves the cluster. `domain_protection::disposal` decides which may go.
 
 use domain_fleet::unit::Unit;
 use domain_fleet::volume_copy::{DATA_OF, Role, StoredVolume};
 use domain_machines::member::observation::{Member, StandbyCopy};
-use domain_protection::disposal::{Disposal, Occasion, decide};
+use domain_protection::disposal::is_spare;
 
 use crate::cluster::Cluster;
 use crate::error::Error;
@@ -13,12 +13,11 @@ use crate::protection::rescue::with_inventory;
 pub(super) async fn observe(cluster: &Cluster, member: &mut Member) -> Result<(), Error> {
     with_inventory(cluster, |inventory| {
         let fleet = inventory.fleet;
-        let occasion = Occasion::Removal(inventory.members, inventory.volumes);
         let copy = |volume: &StoredVolume| {
-            Role::Standby.set_of(volume)?;
+            (Role::Standby.set_of(volume)).or(Role::Retired.set_of(volume))?;
             let unit = Unit::parse(volume.config.get(DATA_OF)?)?;
             Some(StandbyCopy {
-                is_spare: decide(fleet, &unit, volume, occasion) == Disposal::Delete,
+                is_spare: is_spare(inventory, &unit, volume),
                 volume: volume.clone(),
                 unit,
             })

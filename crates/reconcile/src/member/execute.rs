@@ -110,13 +110,19 @@ pub(super) async fn execute(
             let request = volume::create(pool, volume, &BTreeMap::new());
             ignore_conflict(incus.send(request.target(name)).await)
         }
+        #[expect(
+            clippy::disallowed_methods,
+            reason = "it holds only Incus's images or backups"
+        )]
         Step::DeleteVolume { name, pool, volume } => {
             ignore_not_found(incus.send(volume::delete(pool, volume).target(name)).await)
         }
+        #[expect(clippy::disallowed_methods, reason = "it is a cache")]
         Step::DeleteCache(cache) => {
             let request = volume::delete(&cache.pool, &cache.name).project(&cache.project);
             ignore_not_found(incus.send(request.target(&cache.member)).await)
         }
+        #[expect(clippy::disallowed_methods, reason = "the user removes their member")]
         Step::DeleteCopies { volumes, .. } => {
             let deletions = volumes.iter().map(|one| volume_copy::delete(&incus, one));
             join_all(deletions).await.into_iter().collect()

@@ -89,7 +89,7 @@ impl Mover<'_> {
         for (_, workload) in abort.old_workloads(&site) {
             execute::delete_and_verify(&fence, &workload.name).await?;
         }
-        for rename in abort.retirements(&site) {
+        for rename in abort.rescues(&site) {
             volume_copy::rename(&fence, &rename).await?;
         }
         let site = self.site().await?;

@@ -1,14 +1,14 @@
-//! The last phase of a move: deletes its copies and snapshots, and the old volumes.
+//! The last phase of a move: deletes its snapshots, and retires its copies and the old volumes.
 
 use core::time::Duration;
 
 use domain_fleet::data::DataRecord;
-use domain_fleet::data::point::Point;
 use domain_fleet::site::Site;
 use domain_fleet::store::history::EventKind;
 use domain_fleet::volume_copy::{DATA_OF, Role, StoredVolume, is_own_snapshot};
 use domain_protection::autostart;
-use domain_protection::disposal::{Disposal, Occasion, decide};
+use domain_protection::disposal::{Occasion, decide};
+use domain_protection::retirement::{self, OldVolume};
 
 use super::mover::Mover;
 use crate::app::rollout::execute;
@@ -52,23 +52,14 @@ impl Mover<'_> {
             disposal::keep_as_rescue(&self.context, &self.record.unit, &point).await?;
             site = self.site().await?;
         }
-        let disposal_of = |volume: &StoredVolume, site: &Site| {
-            let occasion = Occasion::Move(&self.record, site);
-            decide(&site.fleet, &self.record.unit, volume, occasion)
-        };
-        let mut old_volumes = Vec::new();
         for volume in &site.volumes {
-            let decision = disposal_of(volume, &site);
-            if decision != Disposal::Delete || Role::Rescue.set_of(volume).is_none() {
+            if retirement::is_replaced(&self.record, &site, volume) {
+                self.leave_old_volume(&site, volume).await?;
+            } else {
+                let occasion = Occasion::Move(&self.record, &site);
+                let decision = decide(&site.fleet, &self.record.unit, volume, occasion);
                 disposal::execute(&fence, volume, &decision).await?;
-            } else if !self.keep_old_volume(&site, volume).await? {
-                old_volumes.push(volume);
             }
-        }
-        // The old volumes go last, after the new member has answered once more.
-        let site = self.site_for_clean_up().await?;
-        for volume in old_volumes {
-            disposal::execute(&fence, volume, &disposal_of(volume, &site)).await?;
         }
         Ok(())
     }
@@ -86,40 +77,24 @@ impl Mover<'_> {
         Box::pin(protection::record::update(&self.context, unit, note)).await
     }
 
-    /// Deletions need a new read: a request may have waited for a member that was removed meanwhile.
+    /// Reads the site again: a request may have waited for a member that was removed meanwhile.
     async fn site_for_clean_up(&self) -> Result<Site, Error> {
         let site = self.site_with_data().await?;
         self.record.check_clean_up(&site).map_err(Error::refused)?;
         Ok(site)
     }
 
-    /// Returns whether an old volume stays, because it has snapshots that are still needed.
-    async fn keep_old_volume(&self, site: &Site, volume: &StoredVolume) -> Result<bool, Error> {
-        let (unit, names) = (&self.record.unit, self.snapshots(volume).await?);
-        let has = |point: &Point| {
-            point
-                .snapshot
-                .as_ref()
-                .is_some_and(|name| names.contains(name))
-        };
-        let content = if site.fleet.before_failed_upgrades(unit).any(has) {
-            protection::record::update(&self.context, unit, |record| {
-                for point in record
-                    .points
-                    .iter_mut()
-                    .filter(|point| point.set.is_none() && has(point))
-                {
-                    point.set = Role::Rescue.set_of(volume).map(str::to_owned);
-                }
-            })
-            .await?;
-            "the snapshot before a failed upgrade"
-        } else if names.iter().all(|name| {
-            is_own_snapshot(name) || domain_fleet::data::snapshot::is_own_snapshot(name)
-        }) {
-            return Ok(false);
-        } else {
-            "your snapshots"
+    /// Retires an old volume, or tells the user why it stays.
+    async fn leave_old_volume(&self, site: &Site, volume: &StoredVolume) -> Result<(), Error> {
+        let (unit, snapshots) = (&self.record.unit, self.snapshots(volume).await?);
+        if site.fleet.data_of(unit).is_some() {
+            let set = Role::Rescue.set_of(volume);
+            let note = |record: &mut DataRecord| record.note_snapshots_in(set, &snapshots);
+            Box::pin(protection::record::update(&self.context, unit, note)).await?;
+        }
+        let content = match retirement::of_old_volume(&self.record, site, volume, &snapshots) {
+            OldVolume::Retire(retire) => return disposal::retire(&self.fence(), &retire).await,
+            OldVolume::Keep(content) => content,
         };
         let StoredVolume {
             pool, name, member, ..
@@ -136,7 +111,7 @@ impl Mover<'_> {
             .author()
             .event(EventKind::Move, unit.to_string(), text);
         history::add(&self.context.cluster, event.because(&reason)).await;
-        Ok(true)
+        Ok(())
     }
 
     async fn snapshots(&self, volume: &StoredVolume) -> Result<Vec<String>, Error> {

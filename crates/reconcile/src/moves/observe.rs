@@ -17,12 +17,14 @@ use crate::cluster::Cluster;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::observe::{self, snapshot, volume_list};
+use crate::protection::collector;
 
 /// The volumes that a [`Site`] needs besides those of its unit.
 #[derive(Clone, Copy)]
 pub(crate) enum Further<'a> {
     None,
     Of(&'a Point),
+    Retired,
     All,
 }
 
@@ -48,6 +50,7 @@ async fn read(cluster: &Cluster, unit: &Unit, further: Further<'_>) -> Result<Si
     let volumes = match further {
         Further::None => volume_list::within(cluster, &scope).await?,
         Further::Of(point) => volume_list::within(cluster, &scope.with_point(point)).await?,
+        Further::Retired => volume_list::within(cluster, &scope.with_retired()).await?,
         Further::All => volume_list::all(cluster).await?,
     };
     let (volumes, superseded) = observe::stored::split_superseded(volumes);
@@ -130,9 +133,13 @@ pub(crate) async fn dry_run_of(
             let volumes = Vec::from_iter(plan.volumes.iter().map(|(_, volume)| volume.clone()));
             let spaces =
                 crate::volume_space::of_copies(cluster, &site, &volumes, &request.to, true).await;
-            plan.issues.extend(Vec::from_iter(
-                spaces.iter().filter_map(|space| check_space(&plan, space)),
-            ));
+            for space in &spaces {
+                if let Some(mut issue) = check_space(&plan, space) {
+                    issue.detail =
+                        collector::with_advice(cluster, &request.to, &issue.detail).await;
+                    plan.issues.push(issue);
+                }
+            }
         }
     }
     Ok((plan, site))

@@ -68,6 +68,11 @@ pub(crate) async fn of_volume(cluster: &Cluster, name: &str) -> Result<Vec<Store
     .await
 }
 
+/// Reads the retired volumes of all units.
+pub(crate) async fn retired(cluster: &Cluster) -> Result<Vec<StoredVolume>, Error> {
+    within(cluster, &VolumeScope::default().with_retired()).await
+}
+
 async fn within(cluster: &Cluster, scope: &VolumeScope) -> Result<Vec<StoredVolume>, Error> {
     let volumes = super::custom_volumes(cluster, scope).await?;
     Ok(of_project(&cluster.project, &volumes))

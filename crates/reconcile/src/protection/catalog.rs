@@ -15,10 +15,10 @@ use crate::{moves, store, volume_copy};
 
 /// Returns the snapshots, copies and volumes that still exist: those of the unit, or those under the name `from`.
 pub async fn read(cluster: &Cluster, unit: &Unit, from: Option<&str>) -> Result<Catalog, Error> {
-    let further = from.map_or(moves::Further::None, |_| moves::Further::All);
+    let further = from.map_or(moves::Further::Retired, |_| moves::Further::All);
     let mut catalog = Catalog::new(moves::site_with(cluster, unit, further).await?, unit, from);
     for point in core::mem::take(&mut catalog.local) {
-        // A move leaves the snapshots of upgrades behind, and a person may delete them.
+        // The collector or the user may have deleted the snapshot of an upgrade.
         let holder = point
             .volumes
             .iter()

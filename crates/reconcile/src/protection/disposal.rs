@@ -1,15 +1,21 @@
-//! Deletes or keeps the copies of a unit's data, as `domain_protection::disposal` decides.
+//! Retires or keeps the copies of a unit's data, as `domain_protection::disposal` decides.
 
 use domain_fleet::data::point::Point;
+use domain_fleet::store::Fleet;
 use domain_fleet::unit::Unit;
 use domain_fleet::volume_copy::StoredVolume;
+use domain_protection::collector;
 use domain_protection::disposal::Disposal;
+use domain_protection::retirement::{Retire, is_half_retired, of_destroyed};
+use domain_spec::value::moment::Moment;
 
 use super::record;
+use crate::app::volume::configure;
 use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::error::Error;
-use crate::volume_copy;
+use crate::moves;
+use crate::volume_copy::{self, location};
 
 pub(crate) async fn execute(
     fence: &Fence<'_>,
@@ -19,8 +25,53 @@ pub(crate) async fn execute(
     match disposal {
         Disposal::Keep => Ok(()),
         Disposal::Rescue(rename) => volume_copy::rename(fence, rename).await,
+        Disposal::Retire(changes) => retire(fence, changes).await,
+        #[expect(clippy::disallowed_methods, reason = "the copy has no data of its own")]
         Disposal::Delete => volume_copy::delete(fence, volume).await,
     }
+}
+
+pub(crate) async fn retire(fence: &Fence<'_>, retire: &Retire) -> Result<(), Error> {
+    if let Some((live, keys)) = &retire.successor {
+        configure(fence, location(live), keys).await?;
+    }
+    volume_copy::rename(fence, &retire.rename).await
+}
+
+/// Lets the retired predecessors of `deleted` expire, before the user gives that volume up.
+pub(crate) async fn release_predecessors(
+    fence: &Fence<'_>,
+    fleet: &Fleet,
+    volumes: &[StoredVolume],
+    deleted: &StoredVolume,
+) -> Result<(), Error> {
+    for (volume, keys) in collector::releases(fleet, volumes, deleted) {
+        configure(fence, location(&volume), &keys).await?;
+    }
+    Ok(())
+}
+
+/// Retires the live volumes that `is_target` selects, for the destroy of `unit` that began at `destroyed_at`.
+pub(crate) async fn retire_destroyed(
+    fence: &Fence<'_>,
+    unit: &Unit,
+    destroyed_at: Moment,
+    is_target: impl Fn(&StoredVolume) -> bool,
+) -> Result<(), Error> {
+    let site = moves::site_with(fence.cluster(), unit, moves::Further::Retired).await?;
+    let is_due = |one: &&StoredVolume| is_target(one) || is_half_retired(one, destroyed_at);
+    for volume in site.volumes.iter().filter(is_due) {
+        if !volume.users.is_empty() {
+            return Err(Error::refused(format!(
+                "volume {} is in use by {}. Detach it there first",
+                volume.name,
+                volume.users.join(", ")
+            )));
+        }
+        release_predecessors(fence, &site.fleet, &site.volumes, volume).await?;
+        retire(fence, &of_destroyed(unit, volume, destroyed_at, site.now)).await?;
+    }
+    Ok(())
 }
 
 /// Records data of a move as a rescue point, so that a restore can use it.

@@ -58,10 +58,13 @@ pub(super) async fn check(
     }
     if !options.skips_space_check {
         let spaces = volume_space::of_restore(cluster, site, volumes).await;
-        let too_little = restore.check_space(volumes, &spaces).err();
-        reasons.extend(too_little.map(|reason| {
-            format!("{reason}. If compression makes the data fit, add `--skip-space-check`")
-        }));
+        if let Err(reason) = restore.check_space(volumes, &spaces) {
+            let member = volumes.first().map_or("", |new| &new.volume.member);
+            let reason = super::collector::with_advice(cluster, member, &reason).await;
+            reasons.push(format!(
+                "{reason}. If compression makes the data fit, add `--skip-space-check`"
+            ));
+        }
     }
     if reasons.is_empty() {
         Ok(())

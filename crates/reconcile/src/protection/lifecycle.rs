@@ -9,8 +9,8 @@ use domain_fleet::facts::Facts;
 use domain_fleet::store::Fleet;
 use domain_fleet::store::restore_test::TestRecord;
 use domain_fleet::unit::Unit;
-use domain_fleet::volume_copy::{Role, cache_name};
-use domain_protection::disposal::{Disposal, Occasion, decide};
+use domain_fleet::volume_copy::{DATA_OF, Role, cache_name};
+use domain_protection::disposal::{Disposal, of_destroy};
 use domain_protection::{admit, advice, lost};
 use domain_spec::app::secret::{SecretMap, Secrets};
 use domain_spec::app::{AppSpec, AppType, Replicas};
@@ -21,9 +21,9 @@ use super::backup::cache;
 use super::snapshot::{self, log_leftover};
 use super::{autostart, disposal, record, scratch};
 use crate::cluster::Cluster;
-use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
+use crate::context::{Context, clock};
 use crate::error::Error;
 use crate::observe::snapshot::Snapshot;
 use crate::store::{self, note};
@@ -203,7 +203,7 @@ pub(crate) async fn check_not_outdated(cluster: &Cluster, app: &str) -> Result<(
         .map_err(Error::refused)
 }
 
-/// Deletes the copies of the `deleted` live volumes. If the destroy has ended the whole unit, also deletes the secrets
+/// Retires the copies of the `deleted` live volumes. If the destroy has ended the whole unit, also deletes the secrets
 /// of its backup. Rescue volumes and backups stay.
 pub(crate) async fn after_destroy(
     context: &Context,
@@ -224,11 +224,11 @@ pub(crate) async fn after_destroy(
         return Ok(());
     }
     let mut has_data = deleted.is_empty();
+    let now = clock::now();
     for volume in &observe::stored::of_unit(cluster, &fleet, unit).await? {
-        if Role::Standby.set_of(volume).is_some()
-            && volume.config.get(domain_fleet::volume_copy::DATA_OF) == Some(&unit.key())
+        if Role::Standby.set_of(volume).is_some() && volume.config.get(DATA_OF) == Some(&unit.key())
         {
-            let decision = decide(&fleet, unit, volume, Occasion::Destroy(deleted));
+            let decision = of_destroy(&fleet, unit, volume, deleted, now);
             // A copy on an offline member stays, and `status` names it.
             has_data |= decision == Disposal::Keep
                 || disposal::execute(fence, volume, &decision).await.is_err();

@@ -1,16 +1,17 @@
-//! Deletes rescue volumes for a person. `domain_protection::rescue` decides which may go.
+//! Deletes rescue volumes and retired volumes for the user. `domain_protection::rescue` decides which may go.
 
 use domain_fleet::store::history::EventKind;
-use domain_fleet::volume_copy::StoredVolume;
+use domain_fleet::volume_copy::{StoredVolume, is_retired};
 use domain_protection::rescue::{Inventory, Request, Rescue};
 
+use super::disposal;
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::error::Error;
 use crate::observe::snapshot::read_basic;
 use crate::store::history;
-use crate::{observe, volume_copy};
+use crate::{moves, observe, volume_copy};
 
 /// Returns the volumes that [`delete`] would delete, and changes nothing.
 pub async fn plan(cluster: &Cluster, request: &Request) -> Result<Vec<Rescue>, Error> {
@@ -56,9 +57,18 @@ pub async fn snapshots(cluster: &Cluster, volume: &StoredVolume) -> Result<Vec<S
 
 /// Plans again, because the person may have taken long to answer, and deletes the volumes.
 pub async fn delete(context: &Context, request: &Request) -> Result<(), Error> {
+    let fence = &Fence::new(context);
     for Rescue { volume, unit, .. } in plan(&context.cluster, request).await? {
-        volume_copy::delete(&Fence::new(context), &volume).await?;
-        let text = format!("no longer has the rescue volume {}", volume.name);
+        let site = moves::site_with(&context.cluster, &unit, moves::Further::Retired).await?;
+        disposal::release_predecessors(fence, &site.fleet, &site.volumes, &volume).await?;
+        #[expect(clippy::disallowed_methods, reason = "the user has named it")]
+        volume_copy::delete(fence, &volume).await?;
+        let kind = if is_retired(&volume.name) {
+            "retired"
+        } else {
+            "rescue"
+        };
+        let text = format!("no longer has the {kind} volume {}", volume.name);
         let event = context
             .author()
             .event(EventKind::Confirmation, unit.to_string(), text);

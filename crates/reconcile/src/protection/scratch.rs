@@ -81,7 +81,7 @@ pub(super) async fn delete(context: &Context, id: &str) -> Result<(), Error> {
     }
     for volume in &observe::stored::read(cluster).await? {
         if Role::Scratch.set_of(volume) == Some(id) {
-            volume_copy::delete(fence, volume).await?;
+            volume_copy::delete_temporary(fence, volume).await?;
         }
     }
     if store::read_fleet(cluster)

@@ -117,10 +117,13 @@ impl Subject {
             copies > 0,
         )
         .await;
-        spaces
-            .iter()
-            .try_for_each(|space| check_space(space, member, copies))
-            .map_err(Error::refused)
+        for space in &spaces {
+            if let Err(reason) = check_space(space, member, copies) {
+                let reason = super::collector::with_advice(&context.cluster, member, &reason);
+                return Err(Error::refused(reason.await));
+            }
+        }
+        Ok(())
     }
 
     /// Takes the snapshot of `point`. The record must list it as pending, or another process would delete it.

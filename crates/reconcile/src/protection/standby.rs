@@ -287,7 +287,7 @@ async fn match_snapshots(context: &Context, unit: &Unit, copy: &VolumeCopy) -> R
     Ok(())
 }
 
-/// Deletes the sets of copies that hold no good snapshot, and renames those that have become rescue volumes.
+/// Retires the sets of copies that hold no good snapshot, and renames those that have become rescue volumes.
 async fn drop_unused(context: &Context, unit: &Unit, subject: &Subject) -> Result<(), Error> {
     let (fence, fleet) = (
         &Fence::new(context),

@@ -3,16 +3,17 @@
 use domain_fleet::operation;
 use domain_fleet::store::entry::{Entry, Kind};
 use domain_fleet::unit::Unit;
+use domain_fleet::volume_copy::StoredVolume;
 use domain_spec::stack::StackSpec;
 use domain_workloads::stack::observed::ObservedVolume;
 use domain_workloads::stack::{admit, step};
-use incus::storage::volume as request;
 
-use super::{StackError, location, observe, revision_name};
+use super::{StackError, observe, revision_name};
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
 use crate::context::{Context, clock};
 use crate::error::Error;
+use crate::protection::{collector, disposal};
 use crate::store;
 
 /// A request to destroy a stack.
@@ -79,8 +80,7 @@ async fn run(context: &Context, destroy: &Destroy) -> Result<Destroyed, StackErr
         ..entry.clone()
     };
     store::publish(cluster, name, &tombstone).await?;
-    let left =
-        retry_transient(|| remove_volumes(context, spec, destroy, tombstone.revision)).await?;
+    let left = retry_transient(|| remove_volumes(context, spec, destroy, &tombstone)).await?;
     let deleted = Vec::from_iter(
         spec.volumes
             .keys()
@@ -97,25 +97,39 @@ async fn run(context: &Context, destroy: &Destroy) -> Result<Destroyed, StackErr
     retry_transient(|| store::clear(cluster, Kind::Stack, name, tombstone.revision)).await?;
     // Delete expired tombstones. Errors are ignored, because a later apply or destroy tries again.
     let _ = store::sweep(cluster, &fleet, (Kind::Stack, name), clock::now()).await;
+    collector::run_after_destroy(context).await;
     Ok(Destroyed::Gone { left })
 }
 
-/// Deletes the stack's shared volumes if `destroy.deletes_volumes` is set. Returns the volumes that remain.
+/// Retires the stack's shared volumes if `destroy.deletes_volumes` is set. Returns the volumes that remain.
 async fn remove_volumes(
     context: &Context,
     spec: &StackSpec,
     destroy: &Destroy,
-    tombstone: u64,
+    tombstone: &Entry<StackSpec>,
 ) -> Result<Vec<ObservedVolume>, Error> {
     let cluster = &context.cluster;
     let mut observed = observe::volumes(cluster, &spec.name).await?;
     if destroy.deletes_volumes {
-        for volume in step::to_delete(spec, &observed) {
-            store::still_highest(cluster, &revision_name(&spec.name, tombstone)).await?;
-            let (at, project) = (location(volume), &cluster.project);
-            let delete = request::delete(at.pool, at.name).project(project);
-            Fence::new(context).send(at.aim(delete)).await?;
-        }
+        let targets = step::to_delete(spec, &observed);
+        let is_target = |stored: &StoredVolume| {
+            targets
+                .iter()
+                .any(|one| stored.is_at(&one.pool, &one.name, one.member.as_deref()))
+        };
+        let revision = revision_name(&spec.name, tombstone.revision);
+        let fence = Fence::new(context).with_series(&revision);
+        let (unit, destroyed_at) = (
+            Unit::Stack(spec.name.clone()),
+            tombstone.deleted.unwrap_or_else(clock::now),
+        );
+        Box::pin(disposal::retire_destroyed(
+            &fence,
+            &unit,
+            destroyed_at,
+            is_target,
+        ))
+        .await?;
         observed = observe::volumes(cluster, &spec.name).await?;
     }
     Ok(observed.volumes)

@@ -26,6 +26,8 @@ const PATIENCE: Duration = seconds(20);
 /// The longest time between two looks at `status`. The user must have time left after the agent's longest wait.
 /// It differs from the standby's interval, or each look could hit the second in which a copy freezes the app.
 const MAX_PAUSE: Duration = seconds(53);
+/// The collector waits while a workload restarts.
+const COLLECTOR_TIMEOUT: Duration = seconds(3 * 60);
 const FAILOVER_TIMEOUT: Duration = seconds(10 * 60);
 
 pub(crate) async fn run(world: &Rc<World>) -> Result<(), Failure> {
@@ -51,12 +53,37 @@ pub(crate) async fn run(world: &Rc<World>) -> Result<(), Failure> {
     for app in App::ALL {
         world.set_protection(app, false).await;
     }
+    let _ = world.user().run(Command::Collect).await;
     recover(world).await?;
+    collect_all(world).await?;
     if world.setup.has_networks {
         world.check_networks().await?;
     }
     world.visit_apps();
     world.check_stores()
+}
+
+/// Checks that the collector deletes or rescues each retired volume of a healthy fleet.
+async fn collect_all(world: &Rc<World>) -> Result<(), Failure> {
+    let retired = || {
+        let names = world.volumes().into_iter().map(|volume| volume.name);
+        BTreeSet::from_iter(names.filter(|name| name.starts_with("homelab.retired.")))
+    };
+    let (mut left, began) = (retired(), Instant::now());
+    while !left.is_empty() {
+        let outcome = world.user().run(Command::Collect).await;
+        left = &left & &retired();
+        if began.elapsed() > COLLECTOR_TIMEOUT {
+            return fail(
+                "a retired volume never goes",
+                format!("{left:?}: {outcome:?}"),
+            );
+        }
+        if !left.is_empty() {
+            sleep(PATIENCE).await;
+        }
+    }
+    Ok(())
 }
 
 /// Keeps a fenced member off for as long as `homelabctl what-if` promises that `db` restarts elsewhere. A hold is

@@ -1,6 +1,7 @@
 //! Makes the faults of a story happen, and ends them.
 
 mod outsiders;
+pub(crate) mod tally;
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -15,6 +16,7 @@ use tokio_util::sync::CancellationToken;
 use crate::process::Process;
 use crate::seconds;
 use crate::story::{App, Fault, Member};
+use crate::truth::store;
 use crate::world::World;
 
 /// The time in which a member doesn't answer.
@@ -36,7 +38,11 @@ pub(crate) enum Cause {
 impl World {
     /// Returns when the fault has ended. A fault of a process hits `victim`.
     pub(crate) async fn inject(self: Rc<Self>, fault: Fault, victim: Option<Arc<Process>>) {
+        tally::draw();
         match fault {
+            Fault::Kill | Fault::CtrlC | Fault::Pause(_) if victim.is_none() => {
+                tally::skip("a fault of a process", "no process is running");
+            }
             Fault::Kill => victim.iter().for_each(|process| process.end.cancel()),
             Fault::CtrlC => victim.iter().for_each(|process| process.ctrl_c.cancel()),
             Fault::Pause(time) => victim
@@ -100,7 +106,7 @@ impl World {
     /// Takes a member away for `time` seconds, unless it is away already.
     pub(crate) async fn interrupt(&self, member: &str, cause: Cause, time: u64) {
         if !self.control.answers(member) {
-            return;
+            return tally::skip("an outage", "the member is away already");
         }
         tracing::info!("{member} goes away");
         let end = CancellationToken::new();
@@ -139,20 +145,24 @@ impl World {
             .members()
             .into_iter()
             .filter(|name| self.control.answers(name));
+        let skip = |reason| tally::skip("the removal of a member", reason);
+        if answering.count() < 2 {
+            return skip("the others have no quorum");
+        }
         // A delete that has waited for the election may be about to remove the other copy of the data.
-        if answering.count() < 2
-            || self.pending_deletes.get() > 0
-            || App::WITH_DATA
-                .iter()
-                .any(|app| self.has_only_disk(member, *app))
-        {
-            return;
+        if self.pending_deletes.get() > 0 {
+            return skip("a delete is on its way");
+        }
+        if (App::WITH_DATA.iter()).any(|app| self.has_only_disk(member, *app)) {
+            return skip("only it has an app's data");
         }
         tracing::info!("{member} is removed");
         // The loss of this disk must not excuse an earlier one.
         self.require(self.check_stores());
         let volumes = self.volumes();
-        let (mut stores, rescued) = (self.stores(&volumes), self.rescued_copies(&volumes));
+        let (mut stores, mut rescued) = (self.stores(&volumes), self.rescued_copies(&volumes));
+        // The collector must keep a retired volume that has the last of a value.
+        rescued.extend(volumes.iter().filter_map(store));
         // The next rounds replace the standby's older copies, so these can't save a value.
         stores.retain(|store| {
             let newest = self

@@ -73,6 +73,9 @@ pub(crate) fn story(seed: u64) -> Story {
     if generator.random.below(3) == 0 {
         generator.lose_member();
     }
+    if generator.random.below(4) == 0 {
+        generator.collect();
+    }
     if setup.keeps_root_disk {
         generator.aim_at_root_disk();
     }

@@ -62,6 +62,7 @@ fn random_stories_keep_all_promises() {
         save(seed, &story, &failure);
         Some((seed, failure))
     });
+    eprintln!("{}", faults::tally::report());
     let mut groups: BTreeMap<String, BTreeMap<u64, Failure>> = BTreeMap::new();
     for (seed, failure) in failed {
         groups

@@ -12,6 +12,7 @@ use tokio::task::{JoinSet, LocalSet};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::checks::{Failure, fail};
+use crate::faults::tally;
 use crate::fixtures::{ensure_images, networks};
 use crate::process::Process;
 use crate::story::{App, Command, Cue, Event, Fault, Image, Story};
@@ -170,5 +171,8 @@ async fn wait_for(world: &World, cue: &Cue, event: Event) -> Option<Arc<Process>
         }
     }
     world.traffic.set_trap(None);
+    if fate != Fate::Answered {
+        tally::skip("a lost or late request", "the request never came");
+    }
     None
 }

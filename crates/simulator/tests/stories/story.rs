@@ -84,6 +84,8 @@ pub(crate) enum Command {
     Unhold,
     RemoveAgent,
     AddAgent,
+    /// Runs the collector as if all retired volumes had expired.
+    Collect,
 }
 
 /// What goes wrong. A number is a duration in seconds. A fault of a process hits the one that has given the cue, or else

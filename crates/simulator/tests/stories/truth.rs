@@ -34,6 +34,8 @@ pub(crate) fn store(volume: &StoredVolume) -> Option<Store> {
     let place = match role {
         None => Place::Live { member },
         Some("rescue") => Place::Rescue { member },
+        // A value that is only here counts as lost, unless a disk was destroyed.
+        Some("retired") => Place::Copy { member },
         Some(_) => return None,
     };
     volume.is_complete.then(|| Store {

@@ -92,6 +92,7 @@ impl User {
             Command::Hold(app) => self.hold(app).boxed_local(),
             Command::Unhold => self.unhold(|hold| !hold.interrupted).boxed_local(),
             Command::RemoveAgent => self.remove_agent().boxed_local(),
+            Command::Collect => self.collect().boxed_local(),
             Command::AddAgent => self.apply(fleet::agent()).boxed_local(),
         }
     }

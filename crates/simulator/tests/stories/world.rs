@@ -190,3 +190,19 @@ impl World {
         process
     }
 }
+
+/// Counts as one of the world's `pending_deletes` until it is dropped.
+pub(crate) struct PendingDelete<'a>(&'a Cell<usize>);
+
+impl<'a> PendingDelete<'a> {
+    pub(crate) fn new(world: &'a World) -> Self {
+        world.pending_deletes.update(|count| count + 1);
+        Self(&world.pending_deletes)
+    }
+}
+
+impl Drop for PendingDelete<'_> {
+    fn drop(&mut self) {
+        self.0.update(|count| count - 1);
+    }
+}

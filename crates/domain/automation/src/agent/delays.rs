@@ -48,6 +48,7 @@ impl Task {
             | Self::EndShutdown(_)
             | Self::Log { .. } => always(RETRY_INTERVAL),
             Self::CheckCopies => (Some(domain_protection::lost::CHECK_INTERVAL), backoff),
+            Self::Collect => always(domain_protection::collector::INTERVAL),
             Self::BeginReboot => always(reboot::CHECK_INTERVAL),
             Self::SyncHosts { .. } => always(CHECK_INTERVAL),
             Self::SyncNames(_) => (Some(CHECK_INTERVAL), RETRY_INTERVAL),

@@ -78,6 +78,7 @@ impl Agent {
             }
             TaskKey::Backup(_)
             | TaskKey::CheckCopies
+            | TaskKey::Collect
             | TaskKey::RestoreTest
             | TaskKey::Sweep
             | TaskKey::Autostart

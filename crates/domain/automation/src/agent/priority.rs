@@ -229,6 +229,7 @@ fn class(view: &FleetView<'_>, task: &Task, downtime: Downtime) -> Class {
             ..
         }
         | Task::CheckCopies
+        | Task::Collect
         | Task::LookUp(_)
         | Task::Update { .. } => Class::Background,
     }

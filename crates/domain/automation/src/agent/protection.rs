@@ -7,7 +7,7 @@ use domain_fleet::operation::{self, Kind, Target};
 use domain_fleet::unit::Unit;
 use domain_fleet::view::{self, FleetView};
 use domain_protection::duty::{self, Duty};
-use domain_protection::{autostart, restore_test, snapshot, standby};
+use domain_protection::{autostart, collector, restore_test, snapshot, standby};
 use domain_spec::value::moment::Moment;
 
 use super::order::Task;
@@ -124,6 +124,14 @@ impl Agent {
             TaskKey::CheckCopies,
             format!("{members:?}"),
             has_copies.then_some(Task::CheckCopies),
+        ));
+        // No record lists the retired volumes. A new acting agent has more urgent work first.
+        let may_collect = view.outages.is_empty()
+            && (self.timers).has_lasted("the collector waits".to_owned(), collector::INTERVAL);
+        tasks.push((
+            TaskKey::Collect,
+            String::new(),
+            may_collect.then_some(Task::Collect),
         ));
         tasks
     }

@@ -51,6 +51,8 @@ pub enum TaskKey {
     Backup(String),
     /// The check that the recorded copies exist.
     CheckCopies,
+    /// The collector of retired volumes.
+    Collect,
     /// The restore tests. They share one key, because each needs as much memory as its apps.
     RestoreTest,
     /// The clean-up after a person's restore test or `homelabctl files` that was killed.

@@ -52,6 +52,8 @@ pub enum Task {
     },
     /// Forgets the copies whose volumes are gone.
     CheckCopies,
+    /// Deletes the retired volumes that are due.
+    Collect,
     SetAutostart(Vec<domain_protection::autostart::Change>),
     /// Joins a machine once it is ready.
     Join(Box<PendingJoin>),

@@ -9,7 +9,9 @@ use crate::volume_copy::{RESTORED_FROM, Source, counter};
 
 /// Notes on the `new` volume that it gets the data which `point` has of the volume `old`.
 pub fn mark_origin(new: &mut Source, point: &Point, old: &Source) {
-    let origin = origin(old, point.snapshot.as_deref());
+    // Retired volumes have one earlier state of the data, as a snapshot does.
+    let retired = point.is_retired.then_some(&point.id);
+    let origin = origin(old, point.snapshot.as_ref().or(retired).map(String::as_str));
     new.keys.insert(RESTORED_FROM.to_owned(), origin);
 }
 
@@ -51,6 +53,7 @@ impl DataRecord {
             let is_member = site.members.iter().any(|one| one.name == point.member);
             match point.kind {
                 PointKind::Upgrade | PointKind::Backup => {}
+                _ if point.is_retired => {}
                 _ if point.snapshot.is_some() => successors.extend(stored.cloned()),
                 // If a rescue volume is missing on a working member, the user has given its data up.
                 _ if is_member && site.is_reachable(&point.member) => {

@@ -66,6 +66,15 @@ pub struct Point {
     /// Whether this is the data that a fenced member had when its unit went on elsewhere.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub is_from_outage: bool,
+    /// Whether the volumes were retired. They then lack the later writes of their live volumes.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub is_retired: bool,
+    /// Whether this is a copy that may have been interrupted.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub may_be_torn: bool,
+    /// From when the collector may delete the volumes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires: Option<Moment>,
     #[serde(flatten)]
     pub unknown: UnknownFields,
 }
@@ -85,6 +94,9 @@ impl Point {
             took_ms: None,
             bytes: None,
             is_from_outage: false,
+            is_retired: false,
+            may_be_torn: false,
+            expires: None,
             unknown: UnknownFields::new(),
         }
     }
@@ -92,6 +104,11 @@ impl Point {
     /// Whether the point is a set of volumes that no app uses any more.
     pub fn is_left_behind(&self) -> bool {
         self.set.is_none() && self.snapshot.is_none()
+    }
+
+    /// Returns the kind as users read it. A retired volume is stored as a rescue that expires.
+    pub fn kind_name(&self) -> &'static str {
+        self.expires.map_or(self.kind.as_str(), |_| "retired")
     }
 
     /// Whether this is a backup without a file, or with only empty ones.
@@ -120,7 +137,7 @@ impl Point {
         });
         let is_in_set = |one: &&StoredVolume| {
             one.config.get(ORIGIN) == Some(&source.name)
-                && [Role::Standby, Role::Copy, Role::Rescue]
+                && [Role::Standby, Role::Copy, Role::Rescue, Role::Retired]
                     .iter()
                     .any(|role| {
                         role.set_of(one)
@@ -157,7 +174,10 @@ impl fmt::Display for Point {
                 _ => write!(formatter, "the volumes of {}", self.id),
             };
         }
-        write!(formatter, "{} {}", self.kind.as_str(), self.id)
+        match self.expires {
+            Some(_) => write!(formatter, "retired set {}", self.id),
+            None => write!(formatter, "{} {}", self.kind.as_str(), self.id),
+        }
     }
 }
 

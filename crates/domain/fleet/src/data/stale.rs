@@ -30,7 +30,7 @@ impl Stale {
                     && counter(&one.config) <= counter(&source.keys)
             })?;
             Some(Rename {
-                keys: set.retirement(&Source::from(volume)),
+                keys: set.rescue_keys(&Source::from(volume)),
                 name: set.name(Role::Rescue, index),
                 volume: volume.clone(),
             })

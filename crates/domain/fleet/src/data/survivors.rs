@@ -126,7 +126,7 @@ impl MoveRecord {
         let is_lost = self.abandons() || site.check_complete(unit).is_err();
         let rescues = record
             .newest(PointKind::Rescue)
-            .filter(|one| is_lost && one.exists(&site.volumes));
+            .filter(|one| is_lost && !one.may_be_torn && one.exists(&site.volumes));
         let newest = rescues.chain(last.iter().copied()).max_by_key(|one| one.at);
         let newer = newest.filter(|one| one.at > restore.point.at).map(|one| {
             format!(

@@ -35,4 +35,13 @@ impl DataRecord {
         let kept = Vec::from_iter(failed.chain(&before_upgrade).chain(&before_images));
         self.add_point(point, KEPT_UPGRADES, &kept);
     }
+
+    /// Notes that these snapshots have stayed with the old volumes of a move, which have the id `set` in their names.
+    pub fn note_snapshots_in(&mut self, set: Option<&str>, snapshots: &[String]) {
+        for point in &mut self.points {
+            if point.set.is_none() && point.snapshot.iter().any(|name| snapshots.contains(name)) {
+                point.set = set.map(str::to_owned);
+            }
+        }
+    }
 }

@@ -183,8 +183,8 @@ impl Abort {
     }
 
     /// Returns the renames that take the live names from the old volumes, as the move would have done.
-    pub fn retirements(&self, site: &Site) -> Vec<Rename> {
-        self.undone.retirements(site)
+    pub fn rescues(&self, site: &Site) -> Vec<Rename> {
+        self.undone.rescues(site)
     }
 
     /// Returns the old volumes, in the order of the record's volumes.

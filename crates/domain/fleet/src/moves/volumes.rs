@@ -112,10 +112,10 @@ impl MoveRecord {
     /// Returns the renames that are left to make the clones live, in two groups. The old volumes give up their names first.
     pub fn renames(&self, site: &Site) -> [Vec<Rename>; 2] {
         // A fenced member must return first.
-        let retirements = if self.abandons() {
+        let rescues = if self.abandons() {
             Vec::new()
         } else {
-            self.retirements(site)
+            self.rescues(site)
         };
         let activate = |(index, source): (usize, &Source)| {
             let mut keys = source.activation();
@@ -130,15 +130,15 @@ impl MoveRecord {
             })
         };
         let sources = self.copy.volumes.iter().enumerate();
-        [retirements, sources.filter_map(activate).collect()]
+        [rescues, sources.filter_map(activate).collect()]
     }
 
     /// Returns the renames that are left to turn the old volumes into rescue volumes.
-    pub(super) fn retirements(&self, site: &Site) -> Vec<Rename> {
-        let retire = |(index, source): (usize, &Source)| {
+    pub(super) fn rescues(&self, site: &Site) -> Vec<Rename> {
+        let rescue = |(index, source): (usize, &Source)| {
             let volume = self.old_volume(source, site)?;
             Some(Rename {
-                keys: self.copy.retirement(&Source::from(volume)),
+                keys: self.copy.rescue_keys(&Source::from(volume)),
                 volume: volume.clone(),
                 name: self.copy.name(Role::Rescue, index),
             })
@@ -147,7 +147,7 @@ impl MoveRecord {
             .volumes
             .iter()
             .enumerate()
-            .filter_map(retire)
+            .filter_map(rescue)
             .collect()
     }
 

@@ -15,6 +15,7 @@ use domain_spec::app::key;
 use domain_spec::stack;
 use domain_spec::value::moment::Moment;
 
+use crate::retired::{LINEAGE, RETIREMENT};
 use crate::unit::Unit;
 use crate::volume_config::Config;
 use crate::volume_copy::{DATA_OF, ORIGIN, ROLE, Role};
@@ -31,10 +32,11 @@ pub const LIVE_NAME: &str = "user.homelab.disk";
 /// The key with the instance for which the other keys were written. A copy inherits all keys, but has another name.
 pub const INSTANCE: &str = "user.homelab.instance";
 
-const ROLES: [Role; 6] = [
+const ROLES: [Role; 7] = [
     Role::Copy,
     Role::Clone,
     Role::Rescue,
+    Role::Retired,
     Role::Standby,
     Role::Backup,
     Role::Scratch,
@@ -126,7 +128,9 @@ fn keys_of_new_copy(role: Role, live_name: &str, inherited: &Config) -> Option<C
         (LIVE_NAME, live_name.to_owned()),
         (key::PROJECT, value(key::PROJECT)?),
     ];
-    Some(keys.map(|(key, value)| (key.to_owned(), value)).into())
+    let kept = [RETIREMENT, LINEAGE].map(|key| Some((key, value(key)?)));
+    let keys = keys.into_iter().chain(kept.into_iter().flatten());
+    Some(keys.map(|(key, value)| (key.to_owned(), value)).collect())
 }
 
 #[cfg(test)]

@@ -1,7 +1,6 @@
 //! Tests which copies may go with a member that leaves the cluster.
 
 use domain_fleet::data::point::Point;
-use domain_spec::value::moment::Moment;
 
 use super::*;
 
@@ -53,8 +52,12 @@ fn is_deleted(change: fn(&mut Case)) -> bool {
         Member::with_status("m3", MemberStatus::Online),
     ];
     let volumes = [case.live, case.copy];
-    let occasion = Occasion::Removal(&members, &volumes);
-    decide(&fleet, &unit, &volumes[1], occasion) == Disposal::Delete
+    let inventory = Inventory {
+        fleet: &fleet,
+        members: &members,
+        volumes: &volumes,
+    };
+    is_spare(&inventory, &unit, &volumes[1])
 }
 
 #[test]

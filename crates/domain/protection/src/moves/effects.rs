@@ -26,7 +26,7 @@ pub(super) fn of_plan(plan: &Plan, site: &Site) -> Vec<String> {
         lines.extend(root_disk::warnings(fleet, &spec.name, seen, is_replaced));
     }
     lines.extend(changed_endpoints(fleet, unit));
-    lines.extend(deleted_snapshots(
+    lines.extend(expiring_snapshots(
         fleet,
         unit,
         plan.volumes.iter().map(|(_, volume)| volume),
@@ -49,7 +49,7 @@ pub fn losses(
         }
     }
     lines.extend(changed_endpoints(view.fleet, unit));
-    lines.extend(deleted_snapshots(
+    lines.extend(expiring_snapshots(
         view.fleet,
         unit,
         volumes.iter().filter(|one| leaves(&one.member)),
@@ -79,7 +79,7 @@ pub fn describe_declared(
     match unit {
         Unit::Stack(_) => lines.extend(losses(view, volumes, unit, leaves)),
         // The plan of an app shows its root disks and its endpoints, for this change as for any other.
-        Unit::App(_) => lines.extend(deleted_snapshots(
+        Unit::App(_) => lines.extend(expiring_snapshots(
             fleet,
             unit,
             volumes.iter().filter(|one| leaves(&one.member)),
@@ -98,14 +98,14 @@ fn changed_endpoints(fleet: &Fleet, unit: &Unit) -> Option<String> {
     )
 }
 
-/// Names the snapshots before upgrades that go with the old `volumes`.
-fn deleted_snapshots<'a>(
+/// Names the snapshots before upgrades that expire with the old `volumes`.
+fn expiring_snapshots<'a>(
     fleet: &Fleet,
     unit: &Unit,
     volumes: impl Iterator<Item = &'a StoredVolume>,
 ) -> Option<String> {
     let live = Vec::from_iter(volumes);
-    // The record still lists the snapshots that an earlier move has deleted.
+    // An older record still lists the snapshots that a move has deleted.
     let has_returned = |point: &Point| {
         fleet.history.values().any(|event| {
             event.kind == EventKind::Move
@@ -122,7 +122,7 @@ fn deleted_snapshots<'a>(
                     && counter(&now.config) == counter(&then.keys)
             })
         };
-        !has_returned(point) && point.volumes.iter().any(is_live)
+        point.set.is_none() && !has_returned(point) && point.volumes.iter().any(is_live)
     };
     // The move keeps an old volume that has the snapshot before a failed upgrade.
     if fleet
@@ -133,7 +133,9 @@ fn deleted_snapshots<'a>(
     }
     let points = fleet.data_of(unit)?.newest(PointKind::Upgrade);
     list(
-        &format!("The move deletes these snapshots from before upgrades of {unit}"),
+        &format!(
+            "These snapshots from before upgrades of {unit} stay on the old member, and expire in two weeks"
+        ),
         points.filter(is_affected).map(|point| point.id.clone()),
     )
 }

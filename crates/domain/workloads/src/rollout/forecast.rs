@@ -192,7 +192,6 @@ impl Simulation<'_> {
             | Step::ResizeVolume { .. }
             | Step::Reload(_)
             | Step::RootDisk(_)
-            | Step::DeleteVolume(_)
             | Step::Stop { .. }
             | Step::ReleaseAddresses { .. }
             | Step::DetachVolumes { .. }
@@ -266,7 +265,6 @@ impl Simulation<'_> {
                 };
             }
             Step::RootDisk(step) => step.simulate(self.start.spec, &mut self.observation),
-            Step::DeleteVolume(gone) => self.observation.volumes.retain(|one| one != gone),
             Step::Stop { name, .. } => {
                 self.change(name, |workload| workload.status = Status::Stopped);
             }

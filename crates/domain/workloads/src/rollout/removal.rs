@@ -15,7 +15,7 @@ use crate::rollout::step::{DeleteReason, Step};
 use crate::rollout::{Decision, Next, PROBE_INTERVAL};
 use crate::service::routes;
 
-/// Chooses the next steps: removes forwards, then workloads, then the volumes in `observation`. `may_come` means that
+/// Chooses the next steps: removes forwards, and then workloads. `may_come` means that
 /// another process may be about to create a workload.
 pub fn decide(
     spec: &AppSpec,
@@ -61,15 +61,8 @@ pub fn decide(
         return only(Next::OutOfReach(unreachable.into_iter().cloned().collect()));
     } else if may_come || !observation.pending.is_empty() {
         return only(Next::Wait(PROBE_INTERVAL));
-    } else if observation.volumes.is_empty() {
-        return only(Next::Converged);
     } else {
-        observation
-            .volumes
-            .iter()
-            .cloned()
-            .map(Step::DeleteVolume)
-            .collect()
+        return only(Next::Converged);
     };
     record.decided = steps.iter().map(ToString::to_string).collect();
     // If the steps repeat those of the last pass, Incus needs more time, so wait.
@@ -85,7 +78,7 @@ pub fn decide(
     }
 }
 
-/// Splits volumes into (originals, copies that a user made). A destroy deletes only the originals. An original is in
+/// Splits volumes into (originals, copies that a user made). A destroy retires only the originals. An original is in
 /// its declared pool, which `pool_of` returns. If several volumes could be the same original, all count as copies.
 pub fn split_off_copies(
     seen: Vec<ObservedVolume>,

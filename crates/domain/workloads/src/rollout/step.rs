@@ -87,8 +87,6 @@ pub enum Step {
     Reload(ReloadStep),
     /// Claim the root disk of a workload, or change that workload in place.
     RootDisk(DiskStep),
-    /// Delete a storage volume of a destroyed app.
-    DeleteVolume(ObservedVolume),
     /// Stop a workload without deleting it.
     Stop {
         place: Place,
@@ -203,7 +201,6 @@ impl Step {
             | Step::SetSpecHash { .. }
             | Step::Reload(_)
             | Step::RootDisk(_)
-            | Step::DeleteVolume(_)
             | Step::Stop { .. }
             | Step::ReleaseAddresses { .. }
             | Step::DetachVolumes { .. }
@@ -339,9 +336,6 @@ impl fmt::Display for Step {
             }
             Step::CreateVolume { place, volume, .. } => {
                 write!(formatter, "{place}: create volume {volume}")
-            }
-            Step::DeleteVolume(ObservedVolume { place, volume, .. }) => {
-                write!(formatter, "{place}: delete volume {volume}")
             }
             Step::ResizeVolume { place, volume, .. } => {
                 write!(formatter, "{place}: resize volume {volume}")

@@ -16,7 +16,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use domain_fleet::observation::Observation;
 use domain_fleet::observation::network::Nic;
-use domain_fleet::root_disk::carrier::is_root_disk;
 use domain_fleet::store::private_network::Lease;
 use domain_protection::lost::{self, OnLoss};
 use domain_spec::app::device::address::split_addresses;
@@ -144,9 +143,6 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
         }
         Step::Reload(step) => return Box::pin(reload::execute(template, step)).await,
         Step::RootDisk(step) => return root_disk::execute(template, step).await,
-        Step::DeleteVolume(seen) => {
-            delete_volume(fence, &seen.pool, &seen.name, seen.member.as_deref()).await?;
-        }
         Step::PinAddress {
             name,
             device,
@@ -248,27 +244,6 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
 
 pub(crate) async fn detach_volumes(fence: &Fence<'_>, name: &str) -> Result<(), Error> {
     released::release(fence, name, without_volume).await
-}
-
-/// Deletes a storage volume. Treats 404 as success.
-pub(crate) async fn delete_volume(
-    fence: &Fence<'_>,
-    pool: &str,
-    name: &str,
-    member: Option<&str>,
-) -> Result<(), Error> {
-    if is_root_disk(name) {
-        return Box::pin(crate::root_disk::delete(
-            fence,
-            Location { pool, name, member },
-        ))
-        .await;
-    }
-    let request = volume::delete(pool, name).project(&fence.cluster().project);
-    match fence.send(on(request, member)).await {
-        Err(Error::Incus(error)) if error.is_not_found() || error.is_interrupted() => Ok(()),
-        answer => answer,
-    }
 }
 
 /// Targets the request at `member`, if given.

@@ -8,6 +8,7 @@ use domain_fleet::store::entry::Kind;
 use domain_fleet::store::rollout_record::RolloutRecord;
 use domain_fleet::store::rollout_record::kill::Kill;
 use domain_fleet::unit::Unit;
+use domain_fleet::volume_copy::StoredVolume;
 use domain_spec::app::place::Place;
 use domain_spec::app::root_disk::ROOT_DISK;
 use domain_spec::app::{AppType, Volume};
@@ -21,6 +22,7 @@ use super::pass::{Goal, Passes};
 use super::{Rollout, busy_instances};
 use crate::app::edited_files;
 use crate::cluster::Cluster;
+use crate::context::clock;
 use crate::context::retry::retry_transient;
 use crate::error::{Error, RolloutError};
 use crate::network_lease::shutdown;
@@ -39,10 +41,8 @@ pub struct Removed {
 
 /// The state that a removal keeps between passes.
 pub(super) struct Removal {
-    /// The app's `volumes` from its last apply, which the removal deletes. `None` keeps all volumes.
+    /// The app's `volumes` from its last apply, which the removal retires. `None` keeps all volumes.
     volumes: Option<BTreeMap<String, Volume>>,
-    /// The volumes to keep, because they may be copies of the app's data.
-    copies: Vec<ObservedVolume>,
     /// The workloads that have edited a declared file.
     edited: BTreeSet<String>,
     late: LateCreates,
@@ -61,7 +61,7 @@ impl Removal {
 }
 
 impl Rollout<'_> {
-    /// Stops and deletes the app's workloads. Then deletes its `volumes`, and the records older than the tombstone.
+    /// Stops and deletes the app's workloads. Then retires its `volumes`, and deletes the records older than the tombstone.
     ///
     /// # Guarantees
     /// Deletes only workloads with the app's config keys. Safe to repeat after an interruption. Does not return while
@@ -88,7 +88,6 @@ impl Rollout<'_> {
         let mut removal = Removal {
             volumes,
             edited: edited.and_then(Result::ok).unwrap_or_default(),
-            copies: Vec::new(),
             late: LateCreates::new(&self.work),
             has_unpacker: false,
         };
@@ -121,6 +120,10 @@ impl Rollout<'_> {
             // The member of the disk may be offline, which must not stop the destroy.
             let _ = Box::pin(root_disk::finish_detaches(&self.fence(), &self.spec.name)).await;
         }
+        let left = match &removal.volumes {
+            Some(declared) => retry_transient(|| Box::pin(self.retire_volumes(declared))).await?,
+            None => Vec::new(),
+        };
         if self.spec.has_data() {
             retry_transient(|| {
                 Box::pin(protection::lifecycle::after_destroy(
@@ -139,14 +142,40 @@ impl Rollout<'_> {
             .await?;
         self.deadline().run_step(image::sweep(self.cluster())).await;
         Ok(Removed {
-            left: removal.copies,
+            left,
             kills: self.work.kills,
         })
+    }
+
+    /// Retires the app's volumes. Returns those that stay, because they may be a user's copies.
+    async fn retire_volumes(
+        &self,
+        declared: &BTreeMap<String, Volume>,
+    ) -> Result<Vec<ObservedVolume>, Error> {
+        let cluster = self.cluster();
+        // A profile may have chosen the pool of the root disk.
+        let pool_of = |volume: &str| {
+            cluster
+                .pool_of(declared.get(volume).filter(|_| volume != ROOT_DISK)?)
+                .map(str::to_owned)
+        };
+        let volumes = observe::volumes(cluster, &self.spec.name).await?;
+        let (originals, copies) = removal::split_off_copies(volumes, pool_of);
+        let is_original = |stored: &StoredVolume| {
+            originals
+                .iter()
+                .any(|one| stored.is_at(&one.pool, &one.name, one.member.as_deref()))
+        };
+        let tombstone = self.found.entry.as_ref().and_then(|entry| entry.deleted);
+        let (unit, destroyed_at) = (Unit::of(self.spec), tombstone.unwrap_or_else(clock::now));
+        protection::disposal::retire_destroyed(&self.fence(), &unit, destroyed_at, is_original)
+            .await?;
+        Ok(copies)
     }
 }
 
 impl Removal {
-    /// Reads the app's workloads, volumes and pending creates.
+    /// Reads the app's workloads and pending creates.
     pub(super) async fn observe(
         &mut self,
         rollout: &Rollout<'_>,
@@ -177,16 +206,6 @@ impl Removal {
         observation
             .unclear
             .retain(|name| !work.abandoned.contains(name));
-        if let Some(declared) = &self.volumes {
-            // A profile may have chosen the pool of the root disk.
-            let pool_of = |volume: &str| {
-                cluster
-                    .pool_of(declared.get(volume).filter(|_| volume != ROOT_DISK)?)
-                    .map(str::to_owned)
-            };
-            let seen = observe::volumes(cluster, app).await?;
-            (observation.volumes, self.copies) = removal::split_off_copies(seen, pool_of);
-        }
         self.late.observe(&observation);
         Ok((listing, observation))
     }

@@ -28,7 +28,7 @@ pub(super) async fn prepare(
         if (&volume.pool, &volume.name) == (&wanted.pool, &wanted.name) && volume.is_on(member) {
             exists = true;
         } else if site.is_reachable(&volume.member) {
-            log_leftover(unit, volume_copy::delete(fence, volume).await);
+            log_leftover(unit, volume_copy::delete_temporary(fence, volume).await);
         }
     }
     if !exists && let Err(error) = volume_copy::create(fence, &wanted).await {
@@ -43,6 +43,6 @@ pub(super) async fn prepare(
 
 pub(crate) async fn delete(fence: &Fence<'_>, unit: &Unit, volumes: &[StoredVolume]) {
     for volume in domain_protection::backup::cache::of_unit(unit, volumes) {
-        log_leftover(unit, volume_copy::delete(fence, volume).await);
+        log_leftover(unit, volume_copy::delete_temporary(fence, volume).await);
     }
 }

@@ -57,7 +57,7 @@ pub(super) async fn clean_up(context: &Context, unit: &Unit) -> Result<(), Error
             && volume.config.get(DATA_OF) == Some(&owner)
             && site.is_reachable(&volume.member)
         {
-            volume_copy::delete(fence, volume).await?;
+            volume_copy::delete_temporary(fence, volume).await?;
         }
     }
     Ok(())

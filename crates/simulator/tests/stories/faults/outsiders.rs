@@ -6,13 +6,14 @@ use domain_fleet::store::record::Record as _;
 use serde_json::{Value, json};
 use simulator::server::StoredVolume;
 
+use super::tally;
 use crate::checks::fail;
 use crate::fleet::FLEET_PROJECT;
 use crate::seconds;
 use crate::story::{App, Member};
 use crate::truth::INSTANCE;
 use crate::truth::store;
-use crate::world::World;
+use crate::world::{PendingDelete, World};
 
 const VOLUMES: &str = "/1.0/storage-pools/local/volumes/custom";
 
@@ -57,17 +58,18 @@ impl World {
                 .judge
                 .delete_store(&deleted, &self.stores(&others));
         }
-        self.pending_deletes.update(|count| count + 1);
+        let _pending = PendingDelete::new(self);
         self.control
             .ask(&self.deletion(name, member, ""), &Value::Null)
             .await;
-        self.pending_deletes.update(|count| count - 1);
     }
 
     pub(super) async fn delete_last(&self, prefix: &str) {
         let mut volumes = self.volumes().into_iter();
         if let Some(last) = volumes.rfind(|volume| volume.name.starts_with(prefix)) {
             self.delete_volume(&last.name, &last.member).await;
+        } else {
+            tally::skip("a deletion by the user", "there is no such volume");
         }
     }
 
@@ -77,7 +79,7 @@ impl World {
             .and_then(|record| record.standby)
             .is_none_or(|state| state.is_refreshing);
         if is_refreshing || self.reachable(App::Db).is_empty() || self.moving(App::Db).is_some() {
-            return;
+            return tally::skip("the deletion of a copy", "it is in use, or the app is down");
         }
         let ids = self.points().into_iter().flatten().map(|point| point.id);
         self.checks.borrow_mut().copies.destroy(ids);
@@ -137,7 +139,10 @@ impl World {
             .record(kind, app)
             .filter(|(_, config)| config[key].contains(field) && !config[key].contains("newer-"));
         let Some((revision, mut readable)) = record else {
-            return;
+            return tally::skip(
+                "a record of a newer release",
+                "there is no record to replace",
+            );
         };
         readable.insert(
             "user.homelab-ops.writer".to_owned(),

@@ -31,4 +31,29 @@ impl Generator {
             self.events.rotate_left(others);
         }
     }
+
+    /// Runs the collector after a move, often after the loss of the new member. The old volume may then have the last
+    /// of some writes.
+    pub(super) fn collect(&mut self) {
+        self.focus = App::Db;
+        let target = self
+            .random
+            .pick(&[Member::Target(App::Db), Member::Third(App::Db)]);
+        self.command(Cue::Seconds(30), Command::Move(App::Db, target));
+        if self.random.below(3) > 0 {
+            let time = self.random.pick(&[8, 20, 70]);
+            self.fault(
+                Cue::Seconds(time),
+                Fault::Remove(Member::Source(App::Db), 25),
+            );
+            let kind = self.random.pick(&[Backup, Backup, Copy, Rescue]);
+            self.command(Cue::Seconds(30), Command::Restore(App::Db, kind));
+        }
+        let time = self.random.pick(&[3, 10, 30]);
+        self.command(Cue::Seconds(time), Command::Collect);
+        if self.random.below(3) == 0 {
+            let cue = Cue::Request(self.random.below(30));
+            self.disturb(cue);
+        }
+    }
 }

@@ -4,9 +4,10 @@ use domain_fleet::data::point::{Point, PointKind};
 use domain_fleet::moves::{MoveRecord, Phase};
 use domain_fleet::volume_copy::Role;
 use domain_protection::moves::{Request, RestoreOptions};
+use domain_spec::value::moment::Moment;
 use judge::Values;
 use reconcile::moves;
-use reconcile::protection::{backup, catalog, restore, restore_test};
+use reconcile::protection::{backup, catalog, collector, restore, restore_test};
 use reconcile::recovery::{self, Answer, FenceError};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
@@ -17,6 +18,7 @@ use crate::faults::Cause;
 use crate::seconds;
 use crate::story::App;
 use crate::truth::origin;
+use crate::world::PendingDelete;
 
 impl User {
     pub(super) async fn move_to(&self, app: App, to: String) -> Outcome {
@@ -112,8 +114,8 @@ impl User {
         let options = RestoreOptions::default();
         let (site, plan) = Box::pin(restore::plan(&self.context, &unit, point, &options)).await?;
         let printed = plan.describe_restore(&site).concat();
-        // After this warning, the user checks the files, and takes a backup if they are damaged.
-        if printed.contains("may be inconsistent") && self.is_torn(app, point) {
+        // The command refuses this without a flag, so the user takes a backup. The judge checks each other restore.
+        if plan.may_be_inconsistent(&site) {
             let points = self.points(app, true).await?;
             let backup = points.iter().rfind(|one| one.kind == PointKind::Backup);
             return Box::pin(self.restore(app, backup)).await;
@@ -148,11 +150,13 @@ impl User {
         matches!(phase, Phase::Committed | Phase::Starting).then(|| new.records.clone())
     }
 
-    fn is_torn(&self, app: App, point: &Point) -> bool {
-        let (names, volumes) = (self.world.setup.volumes(app), self.world.volumes());
-        names
-            .iter()
-            .any(|name| self.world.content(point, name, &volumes).is_none())
+    /// Runs the collector, and lets the judge check what it has deleted.
+    pub(super) async fn collect(&self) -> Outcome {
+        // A real volume has had a day for its successor to fail. So no member is lost between the read and the delete.
+        let _pending = PendingDelete::new(&self.world);
+        let outcome = Box::pin(collector::run(&self.context, Moment(i64::MAX))).await;
+        self.world.require(self.world.check_stores());
+        Ok(outcome?)
     }
 
     /// A test announces no loss, so the judge accepts none.

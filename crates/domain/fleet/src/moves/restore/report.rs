@@ -83,11 +83,16 @@ fn inconsistency_warning(point: &Point, site: &Site) -> Option<String> {
         pool.is_some_and(|pool| is_copy_on_write(&pool.driver))
     };
     let is_consistent = matches!(&point.volumes[..], [only] if is_atomic(only));
-    (is_own_snapshot(point.snapshot.as_ref()?) && !is_consistent).then(|| {
-        "This data may be inconsistent, because a move copies files while the apps still write them. \
-         For a database, prefer a backup or a standby's copy."
-            .to_owned()
-    })
+    let reason = if point.may_be_torn {
+        "it is a copy that may have been interrupted"
+    } else if is_own_snapshot(point.snapshot.as_ref()?) && !is_consistent {
+        "a move copies files while the apps still write them"
+    } else {
+        return None;
+    };
+    Some(format!(
+        "This data may be inconsistent, because {reason}. For a database, prefer a backup or a standby's copy."
+    ))
 }
 
 impl Restore {

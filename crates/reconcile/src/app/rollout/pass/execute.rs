@@ -206,7 +206,6 @@ fn lanes(steps: &[Step], observation: &Observation) -> Vec<Vec<Step>> {
         | Step::Start { place, .. }
         | Step::Migrate { place, .. }
         | Step::Delete { place, .. } => Some(place.clone()),
-        Step::DeleteVolume(volume) => Some(volume.place.clone()),
         Step::Reload(step) => Some(step.place.clone()),
         Step::RootDisk(step) => Some(step.place.clone()),
         Step::Forward { .. } => None,

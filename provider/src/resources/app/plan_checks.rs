@@ -140,7 +140,7 @@ pub(super) async fn check(
 }
 
 async fn features(cluster: &Cluster, spec: &AppSpec) -> Option<Diagnostics> {
-    if spec.settings().is_empty() {
+    if spec.settings().is_empty() && spec.mounts.is_empty() {
         return None;
     }
     let server = preflight::server_info(cluster).await.ok()?;

@@ -43,7 +43,7 @@ pub(super) async fn run(args: Shutdown) -> Result<String> {
     let plan = Plan::new(
         &snapshot.view(&cluster.project),
         &uninterrupted(&cluster).author(),
-    )?;
+    );
     let mut powered = Vec::new();
     if !args.no_power_off {
         powered = shutdown::incusos_members(&cluster, &snapshot).await;

@@ -67,7 +67,10 @@ pub async fn prepare(context: &Context) -> Result<Vec<String>, Error> {
 
 async fn read_plan(context: &Context) -> Result<Plan, Error> {
     let snapshot = retry_transient(|| read_basic(&context.cluster)).await?;
-    Plan::new(&snapshot.view(&context.cluster.project), &context.author()).map_err(Error::refused)
+    Ok(Plan::new(
+        &snapshot.view(&context.cluster.project),
+        &context.author(),
+    ))
 }
 
 async fn stop_in_order(context: &Context, stops: &[Stop]) -> Vec<String> {

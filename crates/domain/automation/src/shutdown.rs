@@ -9,7 +9,6 @@ use domain_fleet::store::shutdown::{ShutdownRecord, agent_starts, apps_by_unit};
 use domain_fleet::unit::Unit;
 use domain_fleet::view::FleetView;
 use domain_protection::autostart::Change;
-use domain_workloads::compatibility::OutdatedAgents;
 use domain_workloads::power::is_up;
 use domain_workloads::rollout::grace::{Grace, grace_period};
 
@@ -36,12 +35,7 @@ pub struct Plan {
 
 impl Plan {
     /// Plans the rest of the shutdown, also of one that has begun.
-    pub fn new(view: &FleetView<'_>, author: &Author) -> Result<Self, String> {
-        let needed = [("homelabctl shutdown", "0.4.0")].into();
-        let agents = view.agents();
-        if agents.is_some_and(|agents| OutdatedAgents::find(&needed, agents.seen).is_some()) {
-            return Err("agents before version 0.4.0 would not start the apps again. Run `tofu apply` to upgrade them".to_owned());
-        }
+    pub fn new(view: &FleetView<'_>, author: &Author) -> Self {
         let earlier = view.fleet.shutdown.iter();
         let stopped = earlier.flat_map(|record| record.stopped(view));
         let runs = view.fleet.current_runs();
@@ -85,7 +79,7 @@ impl Plan {
         plan.notices.extend(BTreeSet::from_iter(
             work.map(|one| format!("The shutdown interrupts {one}.")),
         ));
-        Ok(plan)
+        plan
     }
 
     /// Records and describes the stops of an app, and returns them.

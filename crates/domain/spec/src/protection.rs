@@ -9,8 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::app::Setting;
-use crate::app::share::{Protocol, Share};
+use crate::app::share::Share;
 use crate::image::Image;
 use crate::value::issue::{Issue, Step as PathStep};
 use schedule::TimeOfDay;
@@ -170,40 +169,6 @@ impl Protection {
         self.standby
             .as_ref()
             .is_some_and(|standby| standby.every() < declared::MIN_INTERVAL)
-    }
-
-    /// Returns the attributes that an agent of release 0.2 can't read.
-    pub fn recent_settings(&self) -> impl Iterator<Item = Setting> {
-        let of_standby = self.standby.iter().flat_map(|standby| {
-            [
-                (standby.failover == Failover::Auto, "standby.failover"),
-                (standby.max_loss_seconds.is_some(), "standby.max_loss"),
-            ]
-        });
-        let of_backup = self.backup.iter().flat_map(|backup| {
-            [
-                (backup.at.is_some(), "backup.at"),
-                (backup.test_every_seconds.is_some(), "backup.test_every"),
-                (backup.keep_within_seconds.is_some(), "backup.keep.within"),
-            ]
-        });
-        let share = self.backup.as_ref().and_then(Backup::share);
-        let of_share = share.map(|share| Setting {
-            name: match share.protocol {
-                Protocol::Nfs => "backup.nfs",
-                Protocol::Smb => "backup.smb",
-            },
-            extension: None,
-            since: "0.4.0",
-        });
-        let all = of_standby.chain(of_backup);
-        all.filter(|(is_set, _)| *is_set)
-            .map(|(_, name)| Setting {
-                name,
-                extension: None,
-                since: "0.3.0",
-            })
-            .chain(of_share)
     }
 
     /// Takes the values that the user doesn't declare from `published`. So restic's image keeps its digest.

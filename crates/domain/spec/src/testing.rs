@@ -24,14 +24,6 @@ impl AppSpec {
         self.mounts.insert("media".to_owned(), mount(nfs("/media")));
         self
     }
-
-    /// Returns the names of the declared attributes that an agent of release 0.1.0 can't read.
-    pub fn new_settings(&self) -> Vec<&'static str> {
-        self.settings()
-            .into_iter()
-            .map(|setting| setting.name)
-            .collect()
-    }
 }
 
 pub fn nfs(export: &str) -> Share {

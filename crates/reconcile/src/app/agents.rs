@@ -1,4 +1,4 @@
-//! Keeps an apply from publishing a setting that an agent is too old to read (see `domain_workloads::compatibility`).
+//! Keeps an apply from publishing a spec that an agent is too old to read (see `domain_workloads::compatibility`).
 //!
 //! The same apply may upgrade the agents, but OpenTofu doesn't tell a provider which other resources it will change.
 //! So the provider waits for an upgrade before it publishes the app. The provider gives up if no upgrade begins,
@@ -6,11 +6,8 @@
 
 use core::time::Duration;
 
-use domain_fleet::store::AppRecord;
 use domain_fleet::unit::Unit;
-use domain_spec::app::AppSpec;
-use domain_spec::job::JobSpec;
-use domain_workloads::compatibility::{self, OutdatedAgents, Settings};
+use domain_workloads::compatibility::OutdatedAgents;
 use tokio::time::{Instant, sleep};
 
 use crate::cluster::Cluster;
@@ -24,44 +21,17 @@ const GRACE: Duration = Duration::from_secs(20);
 /// The polling interval while waiting for an upgrade of the agents.
 const PAUSE: Duration = Duration::from_secs(2);
 
-/// Waits until every online agent can read `spec`. Returns true if it had to wait, which means that the snapshot
-/// `first` is stale.
+/// Waits until every online agent has the version `needed`. Returns true if it had to wait, which means that the
+/// snapshot `first` is stale.
 ///
 /// # Errors
 /// [`Error::Preflight`] if old agents remain and nothing upgrades them.
-pub(super) async fn wait_for_upgrade(
-    cluster: &Cluster,
-    spec: &AppSpec,
-    first: &Snapshot,
-) -> Result<bool, Error> {
-    let record = first.fleet.apps.get(&spec.name);
-    let record = record.filter(|record| !record.is_destroyed());
-    let settings = compatibility::required(spec, record.and_then(AppRecord::spec));
-    wait_for_settings(cluster, &Unit::App(spec.name.clone()), &settings, first).await
-}
-
-/// Waits until every online agent knows jobs. An older one would neither run the job, nor guard it, nor freeze it.
-pub(crate) async fn wait_for_job(
-    cluster: &Cluster,
-    spec: &JobSpec,
-    first: &Snapshot,
-) -> Result<(), Error> {
-    let settings = compatibility::required_by_job(spec);
-    wait_for_settings(cluster, &Unit::App(spec.name.clone()), &settings, first)
-        .await
-        .map(drop)
-}
-
-/// Like [`wait_for_upgrade`], for any `settings` of a unit.
-pub(crate) async fn wait_for_settings(
+pub(crate) async fn wait_for_upgrade(
     cluster: &Cluster,
     unit: &Unit,
-    settings: &Settings,
+    needed: &str,
     first: &Snapshot,
 ) -> Result<bool, Error> {
-    if settings.is_empty() {
-        return Ok(false);
-    }
     let (mut latest, mut idle_since) = (None, Instant::now());
     loop {
         let snapshot = latest.as_ref().unwrap_or(first);
@@ -70,7 +40,7 @@ pub(crate) async fn wait_for_settings(
             return Ok(latest.is_some());
         };
         let observation = snapshot.app(&agent_app.name);
-        let Some(outdated) = OutdatedAgents::find(settings, &observation) else {
+        let Some(outdated) = OutdatedAgents::find(needed, &observation) else {
             return Ok(latest.is_some());
         };
         // Whether another apply has begun to upgrade the agents. If that apply dies, the acting agent takes over.

@@ -10,8 +10,7 @@ use domain_spec::app::AppSpec;
 use domain_workloads::power::{Action, Skipped};
 
 use super::publish::{Purpose, can_leave_to_agent};
-use super::{ApplyRequest, agents, apply_for, follow, resume, rollout};
-use crate::cluster::Cluster;
+use super::{ApplyRequest, apply_for, follow, resume, rollout};
 use crate::context::Context;
 use crate::context::retry::retry_transient;
 use crate::error::{Error, StoreError};
@@ -56,15 +55,10 @@ pub async fn run(context: &Context, app: &str, action: Action) -> Result<Skipped
             "app {app} uses the network of the stopped app {owner}. Run `homelabctl start {owner}` first"
         )));
     }
-    let own = Unit::App(app.to_owned());
-    match action {
-        Action::Stop => wait_for_agents(cluster, &own, &snapshot).await?,
-        Action::Start => {
-            for unit in [own, snapshot.fleet.unit_of(app)] {
-                first_stop::end(cluster, &snapshot.fleet, &unit).await?;
-            }
+    if action == Action::Start {
+        for unit in [Unit::App(app.to_owned()), snapshot.fleet.unit_of(app)] {
+            first_stop::end(cluster, &snapshot.fleet, &unit).await?;
         }
-        Action::Restart => {}
     }
     let result = match before.pending().filter(|_| action == Action::Start) {
         Some(pending) => Box::pin(start_changed(context, &snapshot.fleet, pending, &entry)).await,
@@ -108,16 +102,6 @@ pub async fn restart_by_agent(context: &Context, app: &str) -> Result<bool, Erro
     protection::upgrade::keep_failed(cluster, app, &snapshot.fleet).await?;
     store::publish(cluster, app, &entry).await?;
     Ok(true)
-}
-
-/// An older agent would neither copy nor back up a stopped app.
-async fn wait_for_agents(cluster: &Cluster, unit: &Unit, snapshot: &Snapshot) -> Result<(), Error> {
-    let settings = [("homelabctl stop", "0.3.0")].into();
-    Box::pin(agents::wait_for_settings(
-        cluster, unit, &settings, snapshot,
-    ))
-    .await
-    .map(drop)
 }
 
 async fn roll_out(context: &Context, app: &str, revision: u64) -> Result<(), Error> {

@@ -21,6 +21,7 @@ use domain_spec::app::oci::{ProcessModel, home};
 use domain_spec::app::secret::{self, PreviousRevision, ResolvedSecrets, Secrets};
 use domain_spec::app::{AppSpec, AppType, Check, agent, file};
 use domain_spec::image::ImageConfig;
+use domain_workloads::compatibility::{IMPLIED_CHECK, OLDEST_AGENT};
 use domain_workloads::preflight::image_volumes;
 use domain_workloads::preflight::root_disk;
 use domain_workloads::rollout::PROBE_INTERVAL;
@@ -262,9 +263,11 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
     let last_good = before.last_good().filter(|_| !wanted.is_new);
     spec.imply_check(!wanted.declaration["health"]["check"].is_null(), last_good);
     if spec.health.is_implied {
-        let settings = [("health.check", "0.5.0")].into();
-        match Box::pin(agents::wait_for_settings(
-            cluster, &unit, &settings, &snapshot,
+        match Box::pin(agents::wait_for_upgrade(
+            cluster,
+            &unit,
+            IMPLIED_CHECK,
+            &snapshot,
         ))
         .await
         {
@@ -324,16 +327,23 @@ async fn read(
     cluster: &Cluster,
     wanted: &ApplyRequest,
 ) -> Result<(Snapshot, Arc<Facts>, Option<BridgeConfig>), Error> {
-    // Imported instances stay on their bridge.
-    let mut may_get_bridge = wanted.imported.is_empty();
+    let unit = Unit::App(wanted.spec.name.clone());
     let mut offline = RetryBudget::default();
     loop {
         let (snapshot, facts) =
             retry_transient(|| try_join(read_basic(cluster), preflight::facts(cluster))).await?;
+        // Publishing the agent app is what upgrades the agents.
+        if wanted.spec.r#type != AppType::Agent
+            && agents::wait_for_upgrade(cluster, &unit, OLDEST_AGENT, &snapshot).await?
+        {
+            continue;
+        }
         let is_isolated = snapshot.fleet.is_isolated(wanted.spec.stack.as_deref());
-        let mut spec = wanted.spec.clone().with_isolation(is_isolated);
+        let spec = wanted.spec.clone().with_isolation(is_isolated);
         let mut config = None;
-        if may_get_bridge && spec.gains_address(live_spec(&snapshot.fleet, &spec.name)) {
+        // Imported instances stay on their bridge.
+        if wanted.imported.is_empty() && spec.gains_address(live_spec(&snapshot.fleet, &spec.name))
+        {
             // The app keeps this choice, and a single late heartbeat makes Incus list a member as offline.
             if bridge::is_blocked(&snapshot.listing) && !offline.is_exhausted() {
                 sleep(PROBE_INTERVAL).await;
@@ -342,15 +352,8 @@ async fn read(
             config =
                 retry_transient(|| bridge::own_config(cluster, &spec, &facts, &snapshot.listing))
                     .await?;
-            spec.has_own_bridge = config.is_some();
         }
-        match agents::wait_for_upgrade(cluster, &spec, &snapshot).await {
-            Ok(false) => return Ok((snapshot, facts, config)),
-            Ok(true) => {}
-            // The user hasn't asked for the bridge, so old agents must not block the app for it.
-            Err(Error::Preflight { .. }) if config.is_some() => may_get_bridge = false,
-            Err(error) => return Err(error),
-        }
+        return Ok((snapshot, facts, config));
     }
 }
 

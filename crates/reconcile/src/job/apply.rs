@@ -8,12 +8,14 @@ use domain_fleet::job::JobRecord;
 use domain_fleet::job::record::{Run, Trigger};
 use domain_fleet::store::entry::{Applied, Entry, Executor, Kind, ResumeInfo, RevisionName};
 use domain_fleet::store::rollout_record::RolloutRecord;
+use domain_fleet::unit::Unit;
 use domain_spec::app::noun::Noun;
 use domain_spec::app::oci::home;
 use domain_spec::app::secret::{self, Secrets};
 use domain_spec::app::{AppSpec, file};
 use domain_spec::job::{Action, JobSpec};
 use domain_spec::value::moment::Moment;
+use domain_workloads::compatibility::OLDEST_AGENT;
 use domain_workloads::process_model;
 use incus::server;
 use serde_json::Value as Json;
@@ -164,7 +166,8 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<(JobSpec, S
     cluster.server().await?;
     let (_, mut before) = read(cluster, wanted).await?;
     let snapshot = retry_transient(|| snapshot::read_basic(cluster)).await?;
-    agents::wait_for_job(cluster, &wanted.spec, &snapshot).await?;
+    let unit = Unit::App(wanted.spec.name.clone());
+    agents::wait_for_upgrade(cluster, &unit, OLDEST_AGENT, &snapshot).await?;
     // An interrupted create may be that of another configuration, so only its image counts.
     before.secrets.take_if(|_| wanted.is_new);
     let now = retry_transient(|| server_time(cluster)).await?;

@@ -11,7 +11,6 @@ use domain_protection::moves::{RestoreOptions, RestoreRequest};
 use domain_protection::network_lease::fence::candidate;
 
 use super::{catalog, disposal, fetch, record};
-use crate::app::agents;
 use crate::context::Context;
 use crate::context::retry::retry_transient;
 use crate::error::{Error, RolloutError};
@@ -72,17 +71,6 @@ async fn plan_request(
             &volumes,
         ))
         .await?;
-        if !restore.origins.is_empty() {
-            // An older agent that takes this restore over would look for the data under the new names.
-            let settings = [("restore --from", "0.3.0")].into();
-            agents::wait_for_settings(
-                cluster,
-                unit,
-                &settings,
-                &retry_transient(|| read_basic(cluster)).await?,
-            )
-            .await?;
-        }
     }
     Ok((site, record))
 }

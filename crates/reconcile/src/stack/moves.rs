@@ -3,7 +3,7 @@
 use domain_fleet::unit::Unit;
 use domain_protection::moves::Request;
 use domain_spec::stack::StackSpec;
-use domain_workloads::compatibility;
+use domain_workloads::compatibility::OLDEST_AGENT;
 use domain_workloads::stack::admit;
 
 use super::{StackError, Wanted, prepare};
@@ -22,11 +22,9 @@ pub(super) async fn before_apply(context: &Context, wanted: &Wanted) -> Result<(
     if let Some(entry) = fleet.stacks.get(name) {
         admit::check_owner(name, entry, wanted.expected_owner())?;
     }
-    let published = fleet.stack(name).and_then(|entry| entry.spec.as_ref());
-    let settings = compatibility::required_by_stack(&wanted.spec, published);
-    if !settings.is_empty() {
+    if fleet.agent().is_some() {
         let snapshot = retry_transient(|| read_basic(cluster)).await?;
-        let upgraded = agents::wait_for_settings(cluster, &unit, &settings, &snapshot);
+        let upgraded = agents::wait_for_upgrade(cluster, &unit, OLDEST_AGENT, &snapshot);
         match context
             .deadline
             .wait_for(name, "being prepared", upgraded)

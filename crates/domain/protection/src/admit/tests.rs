@@ -8,7 +8,6 @@ use domain_spec::protection::Failover;
 use domain_spec::protection::declared::{DeclaredProtection, DeclaredStandby};
 use domain_spec::service::Service;
 use domain_spec::value::given::Given;
-use domain_workloads::compatibility;
 
 use super::*;
 
@@ -331,15 +330,8 @@ fn of_a_primary_and_an_automatic_failover_the_later_one_is_refused() {
 }
 
 #[test]
-fn an_automatic_failover_waits_for_newer_agents_and_starts_no_generation() {
+fn an_automatic_failover_starts_no_generation() {
     let manual = app("db", protection(60, Failover::Manual));
-    let expected = [("standby.failover", "0.3.0")].into();
-    assert_eq!(compatibility::required(&auto(), Some(&manual)), expected);
-    let published = stack(manual.protection.clone());
-    assert_eq!(
-        compatibility::required_by_stack(&stack(auto().protection), Some(&published)),
-        expected
-    );
     assert_eq!(auto().hash(), manual.hash());
 }
 

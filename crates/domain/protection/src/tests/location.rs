@@ -46,16 +46,11 @@ fn moving_the_secrets_into_the_backup_changes_nothing() {
 }
 
 #[test]
-fn the_share_is_part_of_the_repositorys_name_and_needs_new_agents() {
+fn the_share_is_part_of_the_repositorys_name() {
     let declared = on_nas("my lab/a", |_| {});
     let backup = valid(&declared);
     assert_eq!(backup.repository, "//nas.lan/backups/my lab/a");
     assert_eq!(location::in_container(&backup), "/share/my lab/a");
-    let protection = read(&declared).0.expect("a protection");
-    let settings = protection
-        .recent_settings()
-        .map(|one| (one.name, one.since));
-    assert_eq!(Vec::from_iter(settings), [("backup.smb", "0.4.0")]);
 }
 
 #[test]

@@ -103,8 +103,4 @@ impl AppSpec {
     pub fn has_shares(&self) -> bool {
         self.shares().next().is_some()
     }
-
-    pub(crate) fn uses_protocol(&self, protocol: Protocol) -> bool {
-        self.shares().any(|(.., share)| share.protocol == protocol)
-    }
 }

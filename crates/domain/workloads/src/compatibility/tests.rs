@@ -1,13 +1,13 @@
-//! Tests which agents are too old for which settings.
+//! Tests which agents are too old for a change.
 
 use domain_fleet::observation::{Member, MemberStatus};
-use domain_spec::app::Replicas;
 use domain_spec::app::place::Place;
+use domain_spec::app::{AppType, Replicas};
 use domain_spec::image::{Image, ImageReference};
 
 use super::*;
 
-const OLD: &str = "homelab-agent/0.1.0";
+const OLD: &str = "homelab-agent/0.3.0";
 
 fn seen(image: &str, status: Status, member: MemberStatus) -> Observation {
     let agent = Workload {
@@ -32,31 +32,28 @@ fn agent_app(alias: &str) -> AppSpec {
 }
 
 #[test]
-fn an_agent_needs_the_version_of_the_newest_setting() {
-    let files = Settings::from([("files", "0.2.0")]);
-    let both = Settings::from([("files", "0.2.0"), ("later", "0.10.0")]);
-    for (settings, image, written, is_outdated) in [
-        (&Settings::new(), OLD, None, false),
-        (&files, OLD, None, true),
-        (&files, "homelab-agent/0.2.0", None, false),
-        (&files, "homelab-agent/0.2.0-rc1", None, true),
-        (&both, "homelab-agent/0.9.0", None, true),
-        (&both, "homelab-agent/0.10.0", None, false),
-        (&files, "mine/v1", None, true),
-        (&files, "mine/v1", Some("0.2.0"), false),
-        (&both, "mine/v1", Some("0.2.0"), true),
+fn an_agent_is_outdated_if_its_image_or_its_config_names_an_older_version() {
+    for (needed, image, written, is_outdated) in [
+        (OLDEST_AGENT, OLD, None, true),
+        (OLDEST_AGENT, "homelab-agent/0.4.0", None, false),
+        (OLDEST_AGENT, "homelab-agent/0.4.0-rc1", None, true),
+        ("0.10.0", "homelab-agent/0.9.0", None, true),
+        ("0.10.0", "homelab-agent/0.10.0", None, false),
+        (OLDEST_AGENT, "mine/v1", Some("0.3.0"), true),
+        (OLDEST_AGENT, "mine/v1", Some("0.4.0"), false),
+        (OLDEST_AGENT, "mine/v1", None, false),
+        (IMPLIED_CHECK, "mine/v1", None, true),
     ] {
         let mut seen = running(image);
         let written = written.map(|version| ("agent-m1-g0".to_owned(), version.to_owned()));
         seen.agent_versions.extend(written);
-        let found = OutdatedAgents::find(settings, &seen);
-        assert_eq!(found.is_some(), is_outdated, "{settings:?} {seen:?}");
+        let found = OutdatedAgents::find(needed, &seen);
+        assert_eq!(found.is_some(), is_outdated, "{needed} {seen:?}");
     }
 }
 
 #[test]
 fn only_agents_that_run_or_can_start_count() {
-    let files = Settings::from([("files", "0.2.0")]);
     for (status, member, counts) in [
         (Status::Stopped, MemberStatus::Online, true),
         (Status::Running, MemberStatus::Evacuated, true),
@@ -65,27 +62,16 @@ fn only_agents_that_run_or_can_start_count() {
         (Status::Lost, MemberStatus::Offline, false),
     ] {
         let seen = seen(OLD, status, member);
-        let found = OutdatedAgents::find(&files, &seen);
+        let found = OutdatedAgents::find(OLDEST_AGENT, &seen);
         assert_eq!(found.is_some(), counts, "{status:?} {member:?}");
     }
 }
 
 #[test]
-fn only_settings_newer_than_the_published_ones_are_required() {
-    let declared = Settings::from([("mounts", "0.2.0"), ("later", "0.3.0")]);
-    assert_eq!(added(declared.clone(), &Settings::new()), declared);
-    assert_eq!(
-        added(declared, &Settings::from([("files", "0.2.0")])),
-        Settings::from([("later", "0.3.0")])
-    );
-}
-
-#[test]
-fn the_error_names_the_settings_the_agents_and_the_fix() {
-    let settings = Settings::from([("files", "0.2.0"), ("workload.later", "0.3.0")]);
+fn the_error_names_the_version_the_agents_and_the_fix() {
     let refusal = |image: &str| {
         let seen = running(image);
-        let outdated = OutdatedAgents::find(&settings, &seen).expect("an old agent");
+        let outdated = OutdatedAgents::find(IMPLIED_CHECK, &seen).expect("an old agent");
         outdated
             .issue(
                 &domain_fleet::unit::Unit::App("web".to_owned()),
@@ -94,12 +80,10 @@ fn the_error_names_the_settings_the_agents_and_the_fix() {
             .to_string()
     };
     for (image, text) in [
-        (OLD, "files: The agents are too old for app web"),
-        (OLD, "version 0.3.0 to read `files`, `workload.later`."),
-        (OLD, "agent-m1-g0 on m1 (0.1.0)"),
+        (OLD, "The agents are too old for app web"),
+        (OLD, "version 0.5.0 or later."),
+        (OLD, "agent-m1-g0 on m1 (0.3.0)"),
         (OLD, "without `-target`"),
-        ("homelab-agent/0.2.0", "workload: The agents"),
-        ("homelab-agent/0.2.0", "to read `workload.later`."),
         ("mine/v1", "declares its own `image`"),
     ] {
         assert!(refusal(image).contains(text), "{}", refusal(image));

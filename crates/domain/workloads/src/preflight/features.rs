@@ -29,7 +29,7 @@ pub fn unsupported(spec: &AppSpec, noun: Noun, server: &ServerInfo) -> Vec<Issue
             lacks(
                 setting.path(),
                 &format!("`{}`", setting.name),
-                setting.extension?,
+                setting.extension,
             )
         })
         .collect();

@@ -16,7 +16,6 @@ pub async fn set(cluster: &Cluster, unit: &Unit) -> Result<(), Error> {
         .fleet
         .check_first_stop(unit)
         .map_err(Error::refused)?;
-    super::wait_for_agents(cluster, unit, &snapshot).await?;
     // The time of the first stop tells which apps were created stopped, so a repeated command keeps it.
     if snapshot.fleet.first_stops.contains_key(unit) {
         return Ok(());

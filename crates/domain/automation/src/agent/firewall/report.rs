@@ -64,7 +64,7 @@ fn unchecked(machine: &str) -> Finding {
     Finding::new(
         format!("No agent has checked that the firewall on {machine} still isolates its stacks"),
         format!(
-            "A running agent of version 0.4.0 or later does that within seconds. Without one, run `nft list tables | grep homelab-isolation` \
+            "A running agent does that within seconds. Without one, run `nft list tables | grep homelab-isolation` \
              on {machine}. If that prints nothing, run `systemctl restart incus` there, and restart one app of each isolated stack."
         ),
     )

@@ -245,8 +245,4 @@ fn the_check_of_the_image_runs_as_its_user_and_must_exist() {
         assert_eq!(spec.effective_check(), check);
         assert_eq!(spec.check_image_healthcheck().is_some(), expected.is_none());
     }
-    assert_eq!(
-        crate::compatibility::settings(&spec)["health.check.image"],
-        "0.3.0"
-    );
 }

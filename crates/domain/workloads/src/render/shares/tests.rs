@@ -134,7 +134,7 @@ fn the_users_own_id_map_wins() {
 }
 
 #[test]
-fn a_share_is_stored_hashed_gated_and_no_tie() {
+fn a_share_is_stored_hashed_and_no_tie() {
     let spec = app(smb("scans"));
     let stored = serde_json::to_string(&spec).expect("a document");
     assert_eq!(
@@ -142,7 +142,6 @@ fn a_share_is_stored_hashed_gated_and_no_tie() {
         Some(&spec)
     );
     assert_ne!(spec.hash(), app(smb("other")).hash());
-    assert_eq!(spec.new_settings(), ["mounts", "mounts.*.smb"]);
     assert!(crate::rollout::relocation::ties(&spec).is_empty());
 }
 
@@ -230,6 +229,5 @@ fn only_a_share_that_asks_for_it_ignores_the_inodes_of_its_server() {
                 .contains(",noserverino,")
         );
         assert_ne!(spec.hash(), plain.hash());
-        assert!(spec.new_settings().contains(&"mounts.*.smb.server_inodes"));
     }
 }

@@ -127,10 +127,6 @@ fn the_settings_for_the_time_after_a_rollout_start_no_rollout() {
     changed.health.interval = Some(5000);
     changed.health.on_failure = domain_spec::app::OnFailure::Restart;
     assert_eq!(changed.hash(), spec("v1 x1").hash());
-    assert_eq!(
-        changed.new_settings(),
-        ["health.interval", "health.on_failure"]
-    );
 }
 
 #[test]

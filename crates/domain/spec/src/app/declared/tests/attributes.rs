@@ -38,7 +38,6 @@ fn a_collector_with_a_service_stops_first_and_has_no_address_of_its_own() {
     assert_eq!(without.update_strategy(), "blue-green");
     assert_eq!(with.update_strategy(), "stop-replace");
     assert_eq!(with.hash(), without.hash());
-    assert_eq!(with.new_settings(), ["service"]);
     declared.service = service(known("192.168.1.220"));
     assert_eq!(issue_paths(&declared), [".service.address"]);
 }

@@ -15,12 +15,11 @@ fn checked_at(address: Given<String>) -> Declared {
 }
 
 #[test]
-fn the_address_of_a_check_needs_new_agents_and_no_new_generation() {
+fn the_address_of_a_check_starts_no_new_generation() {
     let [with, without] = [known("192.0.2.20"), Given::Absent]
         .map(|address| checked_at(address).spec().expect("a spec"));
     assert_eq!(with.health.address, Some([192, 0, 2, 20].into()));
     assert_eq!(with.hash(), without.hash());
-    assert_eq!(with.settings()[0].name, "health.address");
 }
 
 #[test]

@@ -253,10 +253,6 @@ fn only_settings_that_change_a_workload_change_the_hash() {
     same.placement = Some(crate::app::Placement::on_member("m2"));
     same.image.config = Some(crate::image::ImageConfig::default());
     assert_eq!(same.hash(), alone.hash());
-    assert_eq!(
-        (alone.new_settings(), same.new_settings()),
-        (vec![], vec!["placement.member"])
-    );
 }
 
 #[test]

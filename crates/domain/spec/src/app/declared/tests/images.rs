@@ -115,7 +115,6 @@ fn automatic_updates_need_a_tag_and_a_way_back_and_change_no_hash() {
         (spec.image.min_age_seconds, spec.hash()),
         (Some(72 * 3600), pinned.hash())
     );
-    assert_eq!(spec.new_settings(), ["image.track"]);
 
     let mut database = auto(|declared| {
         let volume = crate::app::declared::DeclaredVolume {

@@ -53,7 +53,7 @@ pub(super) fn report(cluster: &Cluster, look: &Snapshot, stack: &str) -> Result<
     Ok(report)
 }
 
-/// Puts each app of a stack on hold separately, so that older agents that don't know stacks obey the hold too.
+/// Puts each app of a stack on hold separately, because the agents read holds by app.
 pub(super) async fn set_holds(cluster: &Cluster, stack: &str, hold: &Hold) -> Result<String> {
     let fleet = store::read_fleet(cluster).await?;
     let apps = apps_of(&fleet, stack)?;

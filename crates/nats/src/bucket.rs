@@ -20,7 +20,7 @@ const WRONG_LAST_SEQUENCE: u64 = 10071;
 
 /// The header that marks a deleted key.
 const OPERATION: &str = "KV-Operation";
-/// The header that marks the `stamps` of a document as valid. Version 0.2 copies that field unchanged, and drops headers.
+/// The header that marks the `stamps` of a document as valid. A document without it may have outdated stamps.
 const STAMPED: &str = "Homelab-Stamped";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -27,7 +27,7 @@ pub const CHECK_INTERVAL: Duration = Duration::from_secs(5 * 60);
 /// How long everything must stay healthy after a reboot. The agents need this time to check a started workload.
 const SETTLE_TIME: Duration = Duration::from_secs(20);
 
-/// How long the round waits for another agent to take the acting role. Agents of older releases never pass it on.
+/// How long the round waits for another agent to take the acting role.
 const ROLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a member may take to go down after Ctrl-C. If it still answers then, its reboot was never begun.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2 * 60);

@@ -33,7 +33,7 @@ pub const RESTORED_FROM: &str = "user.homelab-ops.restored-from";
 /// The config key with the id of that restore or failover.
 pub const RESTORE_ID: &str = "user.homelab-ops.restore-id";
 /// The config key with the id of the copy that has made a volume live. It gives the volume another ETag than its predecessor.
-/// It must not have our usual prefix: all releases refuse a move back if a key with that prefix has changed.
+/// It must not have our usual prefix: a move back is refused if a key with that prefix has changed.
 pub const ACTIVATED_BY: &str = "user.homelab.activated-by";
 /// The beginning of the names of a move's snapshots.
 const SNAPSHOT_PREFIX: &str = "homelab-copy-";

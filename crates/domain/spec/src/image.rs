@@ -55,7 +55,6 @@ pub struct Image {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub config: Option<ImageConfig>,
     /// The rules for the process of an OCI image.
-    // Older agents ignore an unknown field here, but not elsewhere in a spec.
     #[serde(default, skip_serializing_if = "ProcessModel::is_default")]
     pub process_model: ProcessModel,
     /// Whether the process gets the `HOME` of the OCI image. The provider chooses that when it creates the app.

@@ -1,6 +1,6 @@
 //! A stack is a group of apps that run on one member, reach each other by name, and can share volumes.
 //! Its profiles are called `stack.<name>.r<N>` and its volumes `stack.<name>.<volume>`. The prefix `stack.` lets a
-//! stack and an app have the same name. Older homelab releases ignore profiles and volumes with this prefix.
+//! stack and an app have the same name.
 
 pub mod declared;
 

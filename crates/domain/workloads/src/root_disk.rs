@@ -59,7 +59,7 @@ impl Settings {
     }
 }
 
-/// Returns the keys that mark a workload. With them, Incus refuses a deletion by any release, and a late one.
+/// Returns the keys that mark a workload. With them, Incus refuses each deletion, also a late one.
 pub fn marks() -> Config {
     [(KEPT, "kept"), (PROTECTION, "true")]
         .map(|(key, value)| (key.to_owned(), value.to_owned()))

@@ -1,4 +1,4 @@
-//! The entry of a job. Each revision has its own secrets, because older releases take `secret.<name>.r<N>` for a part of an app.
+//! The entry of a job. Each revision has its own secrets, because `secret.<name>.r<N>` belongs to an app.
 
 use domain_fleet::store::entry::Entry;
 use domain_fleet::store::entry::keys::secret_keys;

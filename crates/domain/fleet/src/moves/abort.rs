@@ -1,7 +1,7 @@
 //! The way back to the old volumes, for a move, a restore or a failover that can't finish.
 //!
-//! The way back is an ordinary record in the phase `Committed`, whose clones come from the old volumes. So any release
-//! can finish it. It is the record of a restore if the new volumes must stay restorable, or if their member is fenced.
+//! The way back is an ordinary record in the phase `Committed`, whose clones come from the old volumes. It is
+//! the record of a restore if the new volumes must stay restorable, or if their member is fenced.
 
 use domain_spec::app::place::Place;
 use domain_spec::value::moment::Moment;

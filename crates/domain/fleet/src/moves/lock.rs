@@ -1,7 +1,7 @@
 //! The revisions that lock an entry for a move, and unlock it.
 //!
 //! For some seconds of a move, no volume has the live name, and a rollout would create an empty one. So the move
-//! publishes a revision with the executor `move`. It stops running rollouts, and every release leaves such an entry alone.
+//! publishes a revision with the executor `move`. It stops running rollouts, and applies and agents leave such an entry alone.
 
 use std::collections::BTreeSet;
 

@@ -237,7 +237,7 @@ pub enum Executor {
     Provider,
     /// The fleet's agent.
     Agent,
-    /// A move, while it switches the volumes. Older releases read this as `Agent`, and so leave the entry alone.
+    /// A move, while it switches the volumes.
     Move,
 }
 

@@ -17,7 +17,7 @@ pub type Keys = BTreeMap<String, String>;
 /// The fields of a record that this release doesn't know. A record that is read, changed and written again needs them.
 pub type UnknownFields = serde_json::Map<String, serde_json::Value>;
 
-/// The key of the profile that ends a series of numbered records. Older releases take it for no record.
+/// The key of the profile that ends a series of numbered records.
 pub const END_MARK: &str = "user.homelab-ops.ended";
 
 /// A JSON document in one key of a profile in the fleet project.

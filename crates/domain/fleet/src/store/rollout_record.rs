@@ -116,8 +116,8 @@ pub struct Slot {
     /// The last failure at this place. A successful rollout clears it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed: Option<FailureRecord>,
-    /// The address that an exclusive app keeps at this place across generations. Older homelab releases drop this field
-    /// when they write the record. The next rollout then reads the address from the workload.
+    /// The address that an exclusive app keeps at this place across generations. If it is missing, the next rollout
+    /// reads the address from the workload.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub address: Option<FixedAddress>,
     /// The members on which the next workload has failed. A successful rollout clears them.

@@ -139,7 +139,7 @@ impl Checksum {
         )
     }
 
-    /// Returns the image for a spec. Agents of all releases read it as an image of the cluster.
+    /// Returns the image for a spec. Agents read it as an image of the cluster.
     pub fn image(&self) -> Image {
         Image::local(ImageReference::Alias(self.image_name()))
     }

@@ -48,8 +48,8 @@ pub(super) fn render(rendered: &mut Rendered, spec: &AppSpec, instance: &str, ta
     }
 }
 
-/// Mounts `/etc/NAME.homelab` over the file that Incus provides. The mount is optional, because an older agent may
-/// finish an interrupted create without that file.
+/// Mounts `/etc/NAME.homelab` over the file that Incus provides. The mount is optional, so that a workload starts
+/// without that file.
 fn mount_over(rendered: &mut Rendered, target: &Target, name: &str) {
     let entry = format!("etc/{name}.homelab etc/{name} none bind,relative,optional 0 0");
     rendered.set_lxc(target, "lxc.mount.entry", &entry);

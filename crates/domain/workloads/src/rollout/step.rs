@@ -293,8 +293,7 @@ type Device = BTreeMap<String, String>;
 /// Returns the device to leave on the instance when detaching a storage volume, and the settings to save for
 /// reattaching the volume. A device without a volume is returned unchanged.
 ///
-/// A device of type `none` stays on the instance, because older provider versions restore saved settings only into
-/// existing devices. Without that device, they would start the workload without its data.
+/// A device of type `none` stays on the instance, because release 0.4.0 expects it there during an upgrade.
 pub fn without_volume(device: &Device) -> (Device, Device) {
     let has = |key: &str| device.get(key).is_some_and(|value| !value.is_empty());
     let is_disk = device.get("type").is_some_and(|r#type| r#type == "disk");

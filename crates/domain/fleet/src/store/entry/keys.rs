@@ -22,7 +22,7 @@ const JOINER_KEY: &str = "user.homelab-ops.joiner-key";
 const RECEIVER: &str = "user.homelab-ops.receiver";
 const SECRET: &str = "user.homelab-ops.secret";
 
-/// The executor of a stopped app. Earlier releases, which would start it, leave such an entry alone.
+/// The executor of a stopped app.
 const STOPPED: &str = "stopped";
 
 /// Converts times from and to RFC 3339. The caller provides this, because libraries for dates can read the clock.

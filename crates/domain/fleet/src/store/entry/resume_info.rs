@@ -34,7 +34,7 @@ pub struct ResumeInfo {
     /// The workloads that this revision moves to another member.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub relocations: Relocations,
-    /// The settings of an agent app. They are not in the spec, so that older agents can still read the spec.
+    /// The settings of an agent app. They are not in the spec, so that a change of them starts no rollout.
     #[serde(default, skip_serializing_if = "AgentSettings::is_default")]
     pub agent_settings: AgentSettings,
     /// The `server_fingerprint` of a member that the agent joins.

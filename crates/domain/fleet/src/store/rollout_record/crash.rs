@@ -11,7 +11,7 @@ use crate::observation::{Observation, Status, Workload};
 use crate::store::rollout_record::RolloutRecord;
 use crate::store::rollout_record::notes::StopCause;
 
-/// Only for display. Version 0.2 drops it when it writes a rollout record.
+/// Only for display.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct CrashRecord {

@@ -1,5 +1,5 @@
 //! The parts of the rollout record that hold instance uuids, the causes of stops, and failed attempts.
-//! An older provider drops these fields when it writes a record, so a missing field means "unknown".
+//! A missing field means "unknown".
 
 use core::time::Duration;
 

@@ -83,9 +83,9 @@ fn volumes_are_detached_from_stopped_workloads_before_a_start() {
     );
 }
 
-/// Detaching a volume leaves a `none` device, because older provider versions can only reattach to an existing device.
+/// Detaching a volume leaves a `none` device, into which the saved settings are restored.
 #[test]
-fn an_older_provider_attaches_the_volume_again() {
+fn a_detached_volume_leaves_a_device_to_attach_it_again() {
     let device = |settings: &[(&str, &str)]| -> BTreeMap<String, String> {
         let settings = settings.iter();
         let owned = settings.map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));

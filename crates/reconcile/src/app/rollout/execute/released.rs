@@ -19,7 +19,7 @@ type Devices = BTreeMap<String, Device>;
 /// Incus may still change the volatile keys of a workload that has just stopped.
 const ATTEMPTS: usize = 5;
 
-/// The name under which config keys are saved beside the devices. No device has it, so earlier releases skip it.
+/// The name under which config keys are saved beside the devices. No device has it.
 const SAVED_CONFIG: &str = "";
 
 /// A change of a stopped workload.

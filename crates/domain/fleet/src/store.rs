@@ -11,6 +11,7 @@ pub mod join;
 pub mod lead;
 pub mod lookup;
 pub mod member;
+pub mod migrate;
 pub mod network_lease;
 pub mod notify;
 pub mod private_network;

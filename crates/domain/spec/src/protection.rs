@@ -30,10 +30,6 @@ pub struct Protection {
     /// The volumes that backups leave out, by their key in `volumes`.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub excluded: BTreeSet<String>,
-    /// Whether a failed member still has an outdated volume with the live name. Older releases can't read this field,
-    /// and so never start the app on that volume.
-    #[serde(skip_serializing_if = "core::ops::Not::not")]
-    pub has_stale_twin: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -174,7 +170,6 @@ impl Protection {
     /// Takes the values that the user doesn't declare from `published`. So restic's image keeps its digest.
     #[must_use]
     pub fn with_resolved_of(mut self, published: &Self) -> Self {
-        self.has_stale_twin = published.has_stale_twin;
         if let (Some(own), Some(theirs)) = (&mut self.backup, &published.backup)
             && own.image.has_same_name(&theirs.image)
         {
@@ -185,7 +180,6 @@ impl Protection {
 
     /// Removes the values that the user doesn't declare.
     pub(crate) fn clear_resolved(&mut self) {
-        self.has_stale_twin = false;
         if let Some(backup) = &mut self.backup {
             backup.image.digest = None;
         }

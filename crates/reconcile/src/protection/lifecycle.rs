@@ -41,9 +41,6 @@ pub(crate) async fn prepare(
     if let Some(published) = fleet.protection(unit) {
         *protection = protection.clone().with_resolved_of(published);
     }
-    protection.has_stale_twin = fleet
-        .data_of(unit)
-        .is_some_and(|record| !record.stale.is_empty());
     let members: BTreeSet<String> = snapshot
         .listing
         .members

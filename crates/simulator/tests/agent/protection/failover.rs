@@ -105,13 +105,6 @@ async fn an_app_that_is_created_again_after_a_failover_takes_the_newest_volume()
     })
     .await
     .expect("an app");
-    assert!(
-        site.fleet()
-            .await
-            .app("db")
-            .spec()
-            .is_some_and(|spec| spec.protection.has_stale_twin)
-    );
     site.control.bring_back("m1");
     sleep(seconds(60)).await;
     assert_eq!(

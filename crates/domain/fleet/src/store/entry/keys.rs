@@ -7,16 +7,17 @@ use domain_spec::value::moment::Moment;
 use serde_json::{Map, Value};
 
 use super::{Applied, Document, Entry, Executor, ResumeInfo};
+use crate::store::migrate;
 use crate::store::record::{EncodeError, Keys, decode_key, encode_key};
 
-const SPEC: &str = "user.homelab-ops.spec";
+pub(crate) const SPEC: &str = "user.homelab-ops.spec";
 const OWNER: &str = "user.homelab-ops.owner";
 const CREATED: &str = "user.homelab-ops.created";
 const APPLIED: &str = "user.homelab-ops.applied";
 const EXECUTOR: &str = "user.homelab-ops.executor";
 const PROJECT: &str = "user.homelab-ops.project";
 const DELETED: &str = "user.homelab-ops.deleted";
-const HANDOVER: &str = "user.homelab-ops.handover";
+pub(crate) const HANDOVER: &str = "user.homelab-ops.handover";
 const LOGINS: &str = "user.homelab-ops.logins";
 const JOINER_KEY: &str = "user.homelab-ops.joiner-key";
 const RECEIVER: &str = "user.homelab-ops.receiver";
@@ -35,6 +36,7 @@ pub struct TimeFormat {
 impl<D: Document> Entry<D> {
     /// Reads the revision in a profile. If its declaration or its handover is unreadable, the entry has the error instead.
     pub fn decode(revision: u64, keys: &Keys, time: TimeFormat) -> Self {
+        let keys = &*migrate::entry(keys);
         let text = |key: &str| keys.get(key).map(String::as_str);
         // A timestamp that can't be parsed becomes time 0 rather than `None`, so that the key still counts as set.
         let moment = |key: &str| text(key).map(|text| (time.parse)(text).unwrap_or(Moment(0)));

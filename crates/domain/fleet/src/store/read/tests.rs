@@ -1,5 +1,6 @@
 //! Tests reading and writing the profiles of the fleet project.
 
+mod migrations;
 mod records;
 mod revisions;
 

@@ -59,6 +59,18 @@ fn profiles(text: &str) -> Vec<(String, Keys)> {
         .collect()
 }
 
+/// Returns the profiles of each release's fixture.
+pub(super) fn releases() -> [Vec<(String, Keys)>; 5] {
+    [
+        fixture!("first"),
+        fixture!("second"),
+        fixture!("third"),
+        fixture!("fourth"),
+        fixture!("fifth"),
+    ]
+    .map(profiles)
+}
+
 fn samples() -> Vec<(String, Keys)> {
     [fixture!("fourth"), include_str!("c1a2aaa.json"), LATER]
         .into_iter()
@@ -176,14 +188,7 @@ fn each_sample_is_written_as_it_was_read() {
 
 #[test]
 fn no_record_of_a_release_is_unreadable() {
-    let others = [
-        fixture!("first"),
-        fixture!("second"),
-        fixture!("third"),
-        fixture!("fifth"),
-    ]
-    .map(profiles);
-    for all in others.into_iter().chain([samples()]) {
+    for all in releases().into_iter().chain([samples()]) {
         let fleet = fleet("homelab", &all);
         assert_eq!(fleet.unreadable, []);
         for entry in fleet.apps.values().flat_map(|app| &app.entry) {

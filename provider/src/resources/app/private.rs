@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 
 use domain_fleet::observation::Observation;
-use domain_fleet::store::Progress;
 use domain_fleet::store::rollout_record::RolloutRecord;
+use domain_fleet::store::{Progress, migrate};
 use domain_spec::agent::AgentSettings;
 use domain_spec::app::AppSpec;
 use domain_spec::app::secret::Secrets;
@@ -214,7 +214,7 @@ impl Private {
 
     /// Parses the private state. Returns `None` if it is missing or unreadable.
     pub(super) fn read(bytes: &[u8]) -> Option<Self> {
-        serde_json::from_slice(bytes).ok()
+        serde_json::from_str(&migrate::specs(str::from_utf8(bytes).ok()?, &["/spec"])).ok()
     }
 
     /// Serializes the private state. Returns an empty vector on failure, which `read` treats as a missing state.

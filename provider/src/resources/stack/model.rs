@@ -1,5 +1,6 @@
 //! Converts `homelab_stack` values to domain types, and defines the stack's private state.
 
+use domain_fleet::store::migrate;
 use domain_spec::stack::StackSpec;
 use domain_spec::stack::declared::{Declared, DeclaredVolume};
 use domain_workloads::stack::observed::ObservedStack;
@@ -109,7 +110,8 @@ impl Private {
     }
 
     pub(super) fn read(bytes: &[u8]) -> Self {
-        serde_json::from_slice(bytes).unwrap_or_default()
+        let json = str::from_utf8(bytes).unwrap_or_default();
+        serde_json::from_str(&migrate::specs(json, &["/seen/published"])).unwrap_or_default()
     }
 
     pub(super) fn write(&self) -> Vec<u8> {

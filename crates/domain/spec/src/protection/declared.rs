@@ -79,7 +79,6 @@ impl DeclaredProtection {
             standby: standby?,
             backup: backup?,
             excluded: excluded.map(|(name, _)| name.clone()).collect(),
-            has_stale_twin: false,
         };
         (!self.volumes.values().any(Given::is_unknown)).then_some(protection)
     }

@@ -47,14 +47,18 @@ pub(crate) fn read_text(path: &Path) -> io::Result<String> {
     if bytes.len() > MAX_BYTES {
         return Err(io::Error::other("it is larger than 1 MiB"));
     }
-    String::from_utf8(bytes).map_err(|_| io::Error::other("it is not text in UTF-8"))
+    // A byte order mark selects the encoding, and is removed.
+    match encoding_rs::UTF_8.decode(&bytes) {
+        (text, _, false) => Ok(text.into_owned()),
+        _ => Err(io::Error::other("it is not text in UTF-8")),
+    }
 }
 
 impl ClusterConfig {
     /// Reads the file of `folder`. Without one, nothing is set.
     pub(crate) fn read(folder: &Path) -> Result<Self, String> {
         let mut config: Self = match read_text(&folder.join(FILE)) {
-            Ok(text) => serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(|error| format!("{FILE} is not valid: {error}. Correct it, or delete it and run `homelabctl init`")),
+            Ok(text) => serde_json::from_str(&text).map_err(|error| format!("{FILE} is not valid: {error}. Correct it, or delete it and run `homelabctl init`")),
             Err(error) if error.kind() == io::ErrorKind::NotFound || !exists(folder) => Ok(Self::default()),
             Err(error) => Err(format!("can't read {FILE}: {error}")),
         }?;

@@ -89,7 +89,7 @@ fn parse_value(bytes: &[u8]) -> Result<String> {
     let text = str::from_utf8(bytes).or(Err(
         "the value is not UTF-8 text. Save it as UTF-8, or encode it with base64",
     ))?;
-    let text = text.trim_start_matches('\u{feff}');
+    let text = domain_spec::value::line::without_byte_order_mark(text);
     let mut lines = text.lines();
     match (lines.next(), lines.next()) {
         // A failed command before the pipe must not erase a password.

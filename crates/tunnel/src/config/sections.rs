@@ -53,11 +53,10 @@ pub(super) struct Setting {
 
 /// Decodes UTF-8, or the UTF-16 that `>` writes in Windows PowerShell.
 pub(super) fn decode(file: &[u8]) -> String {
-    if let Some(rest) = file.strip_prefix(b"\xff\xfe") {
-        let pairs = rest.as_chunks().0.iter();
-        return String::from_utf16_lossy(&Vec::from_iter(pairs.copied().map(u16::from_le_bytes)));
-    }
-    String::from_utf8_lossy(file.strip_prefix(b"\xef\xbb\xbf").unwrap_or(file)).into_owned()
+    let (text, ..) = encoding_rs::UTF_8.decode(file);
+    // An editor may have added a line break of one byte to UTF-16.
+    text.trim_end_matches(char::REPLACEMENT_CHARACTER)
+        .to_owned()
 }
 
 pub(super) fn split(text: &str, problems: &mut Problems) -> Vec<Section> {

@@ -3,7 +3,7 @@
 
 use core::fmt;
 
-use domain_spec::value::line::BYTE_ORDER_MARK;
+use domain_spec::value::line::without_byte_order_mark;
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde::ser::{Serialize, SerializeMap as _, Serializer};
 
@@ -23,8 +23,7 @@ pub(super) enum Json {
 
 /// Parses one JSON value, ignoring a byte order mark. An error gives the line and column.
 pub(super) fn parse(text: &str) -> Result<Json, String> {
-    let text = text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(text);
-    serde_json::from_str(text).map_err(|error| error.to_string())
+    serde_json::from_str(without_byte_order_mark(text)).map_err(|error| error.to_string())
 }
 
 impl Json {

@@ -151,6 +151,7 @@ fn only_incus_imports_an_http_client() {
 #[test]
 fn domain_imports_only_pure_crates() {
     let pure = [
+        "base16ct",
         "base64",
         "croner",
         "ipnet",

@@ -29,11 +29,7 @@ impl SplitImage {
 /// Creates an image. Its fingerprint is the SHA-256 of both parts.
 pub fn upload_split(project: &str, image: SplitImage) -> Request<Operation> {
     // A disk could contain a fixed boundary, for example in a copy of this program.
-    let boundary = String::from_iter(
-        Sha256::digest(&image.metadata)
-            .iter()
-            .map(|byte| format!("{byte:02x}")),
-    );
+    let boundary = base16ct::lower::encode_string(&Sha256::digest(&image.metadata));
     let part = |name: &str| {
         format!(
             "--{boundary}\r\nContent-Disposition: form-data; name=\"{name}\"; filename=\"{name}\"\r\n\r\n"

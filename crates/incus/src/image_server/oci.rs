@@ -180,8 +180,7 @@ fn is_digest(text: &str) -> bool {
 }
 
 fn digest_of(manifest: &[u8]) -> String {
-    let digest = Sha256::digest(manifest);
-    let digits: String = digest.iter().map(|byte| format!("{byte:02x}")).collect();
+    let digits = base16ct::lower::encode_string(&Sha256::digest(manifest));
     format!("sha256:{digits}")
 }
 

@@ -3,6 +3,7 @@
 use core::time::Duration;
 use std::collections::BTreeSet;
 
+use domain_spec::value::hex::hex;
 use domain_spec::value::moment::Moment;
 use sha2::{Digest as _, Sha256};
 
@@ -41,11 +42,7 @@ fn new_data_id(volumes: &[StoredVolume]) -> String {
     let created = volumes
         .iter()
         .map(|one| format!("{} {}\n", one.name, one.created_at));
-    let digest = Sha256::digest(String::from_iter(created));
-    digest[..8]
-        .iter()
-        .map(|byte| format!("{byte:02x}"))
-        .collect()
+    hex(&Sha256::digest(String::from_iter(created))[..8])
 }
 
 impl Fleet {

@@ -343,11 +343,7 @@ impl RolloutRecord {
 
 /// Truncates an error to [`MAX_ERROR_BYTES`] bytes, at a character boundary.
 pub fn truncate_error(error: &str) -> String {
-    let mut end = error.len().min(MAX_ERROR_BYTES);
-    while !error.is_char_boundary(end) {
-        end -= 1;
-    }
-    error[..end].to_owned()
+    error[..error.floor_char_boundary(MAX_ERROR_BYTES)].to_owned()
 }
 
 #[cfg(test)]

@@ -1,15 +1,6 @@
 //! Hexadecimal encoding for digests and ids.
 
-use core::fmt::Write as _;
-
-/// Encodes each byte as two lower-case digits.
-pub fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        // Writing to a `String` cannot fail.
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
-}
+pub use base16ct::lower::encode_string as hex;
 
 #[cfg(test)]
 mod tests {

@@ -393,10 +393,7 @@ impl Template<'_> {
 pub(crate) fn tail(output: &str) -> String {
     let output = domain_spec::value::output::printable(output);
     let output = output.trim();
-    let mut start = output.len().saturating_sub(LONGEST_OUTPUT);
-    while !output.is_char_boundary(start) {
-        start += 1;
-    }
+    let mut start = output.ceil_char_boundary(output.len().saturating_sub(LONGEST_OUTPUT));
     if start > 0
         && let Some(line_end) = output[start..].find('\n')
     {

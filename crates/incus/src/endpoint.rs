@@ -94,21 +94,22 @@ fn parse_authority(authority: &str) -> Result<Endpoint, &'static str> {
     if authority.parse::<std::net::Ipv6Addr>().is_ok() {
         return Err("An IPv6 address needs brackets, as in `https://[fd00::1]:8443`");
     }
-    let (host, port) = match authority.strip_prefix('[') {
-        Some(rest) => parse_bracketed(rest)?,
-        None => match authority.split_once(':') {
-            Some((host, port)) => (host, Some(port)),
-            None => (authority, None),
-        },
-    };
-    let bracketed = authority.starts_with('[');
+    let no_host = "The host is neither a name nor an IP address";
+    let parsed: http::uri::Authority = authority.parse().map_err(|_| no_host)?;
+    // `Authority` doesn't tell an invalid port from a missing one, and takes more hosts than DNS does.
+    let (host, port) = authority.split_at(parsed.host().len());
     let is_host = |c: char| c.is_ascii_alphanumeric() || c == '.' || c == '-';
-    if host.is_empty() || !bracketed && !host.chars().all(is_host) {
-        return Err("The host is neither a name nor an IP address");
-    }
+    let host = match host
+        .strip_prefix('[')
+        .and_then(|rest| rest.strip_suffix(']'))
+    {
+        Some(address) if address.parse::<std::net::Ipv6Addr>().is_ok() => address,
+        None if !host.is_empty() && host.chars().all(is_host) => host,
+        _ => return Err(no_host),
+    };
     let port = match port {
-        None => DEFAULT_PORT,
-        Some(digits) => parse_port(digits).ok_or("The port is not a number from 1 to 65535")?,
+        "" => DEFAULT_PORT,
+        _ => parse_port(port).ok_or("The port is not a number from 1 to 65535")?,
     };
     Ok(Endpoint::Https {
         host: host.to_owned(),
@@ -116,24 +117,9 @@ fn parse_authority(authority: &str) -> Result<Endpoint, &'static str> {
     })
 }
 
-/// Parses the text after an opening bracket: an IPv6 address, the closing bracket, and an optional port.
-fn parse_bracketed(rest: &str) -> Result<(&str, Option<&str>), &'static str> {
-    let (host, after) = rest
-        .split_once(']')
-        .ok_or("The closing bracket of the IPv6 address is missing")?;
-    if host.parse::<std::net::Ipv6Addr>().is_err() {
-        return Err("The brackets contain no IPv6 address");
-    }
-    match after {
-        "" => Ok((host, None)),
-        _ => match after.strip_prefix(':') {
-            Some(port) => Ok((host, Some(port))),
-            None => Err("Something other than a port follows the IPv6 address"),
-        },
-    }
-}
-
-fn parse_port(digits: &str) -> Option<u16> {
+/// Parses a colon and a port.
+fn parse_port(text: &str) -> Option<u16> {
+    let digits = text.strip_prefix(':')?;
     // `u16::from_str` accepts a leading plus sign, which a port must not have.
     let plain = digits.bytes().all(|byte| byte.is_ascii_digit());
     digits.parse().ok().filter(|port| plain && *port != 0)

@@ -2,6 +2,9 @@
 
 use std::io::{self, IsTerminal as _, Write as _};
 
+use console::{Alignment, measure_text_width, pad_str};
+use textwrap::{Options, WordSplitter};
+
 use super::Result;
 use crate::output::{Palette, plain};
 
@@ -9,32 +12,25 @@ const WIDTH: usize = 80;
 
 /// Joins lines, and breaks the long ones between words. Strips control characters, which could be escape sequences.
 pub(super) fn wrap(lines: impl IntoIterator<Item = String>) -> String {
-    let mut wrapped = Vec::new();
-    for line in lines {
+    let fill = |line: String| {
         let line = plain(&line);
         let indent = &line[..line.len() - line.trim_start().len()];
-        let mut current = indent.to_owned();
-        for word in line.split_whitespace() {
-            if current.len() > indent.len()
-                && current.chars().count() + word.chars().count() >= WIDTH
-            {
-                wrapped.push(core::mem::replace(&mut current, indent.to_owned()));
-            }
-            if current.len() > indent.len() {
-                current.push(' ');
-            }
-            current.push_str(word);
-        }
-        wrapped.push(current);
-    }
-    wrapped.join("\n")
+        // A name or a path stays whole, so that the user can copy it.
+        let options = Options::new(WIDTH)
+            .initial_indent(indent)
+            .subsequent_indent(indent)
+            .break_words(false)
+            .word_splitter(WordSplitter::NoHyphenation);
+        textwrap::fill(&Vec::from_iter(line.split_whitespace()).join(" "), options)
+    };
+    Vec::from_iter(lines.into_iter().map(fill)).join("\n")
 }
 
 /// Aligns the columns of `rows`, of which the first is the heading. Strips control characters.
 pub(super) fn table<Row: AsRef<[String]>>(rows: Vec<Row>) -> String {
     let width = |column: usize| {
         rows.iter()
-            .map(|row| row.as_ref()[column].chars().count())
+            .map(|row| measure_text_width(&plain(&row.as_ref()[column])))
             .max()
             .unwrap_or(0)
     };
@@ -45,9 +41,11 @@ pub(super) fn table<Row: AsRef<[String]>>(rows: Vec<Row>) -> String {
             .as_ref()
             .iter()
             .zip(&widths)
-            .map(|(cell, width)| format!("{cell:width$}  "))
+            .map(|(cell, width)| {
+                pad_str(&plain(cell), width + 2, Alignment::Left, None).into_owned()
+            })
             .collect();
-        plain(cells.trim_end())
+        cells.trim_end().to_owned()
     };
     let mut lines = rows.iter().map(line);
     let heading = lines
@@ -95,5 +93,13 @@ mod tests {
             "{text}"
         );
         assert!(!text.contains('\x1b'));
+    }
+
+    #[test]
+    fn a_wide_character_takes_two_columns() {
+        let rows = [["NAME", "BY"], ["写真", "a"], ["web", "b"]];
+        let text = table(rows.map(|row| row.map(str::to_owned)).to_vec());
+        assert!(text.ends_with("\n写真  a\nweb   b"), "{text}");
+        assert_eq!(wrap(["写真 ".repeat(20)]).lines().count(), 2);
     }
 }

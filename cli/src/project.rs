@@ -108,6 +108,18 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_file_from_windows_gives_the_same_settings() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let text = "\u{feff}{\"project\": \"lab\"}\r\n";
+        let utf16 = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for bytes in [text.as_bytes().to_vec(), utf16] {
+            std::fs::write(folder.path().join(FILE), bytes).expect("a file");
+            let config = ClusterConfig::read(folder.path()).expect("settings");
+            assert_eq!(config.project.as_deref(), Some("lab"));
+        }
+    }
+
+    #[test]
     fn a_huge_file_is_refused() {
         let folder = tempfile::tempdir().expect("a folder");
         let file = File::create(folder.path().join(FILE)).expect("a file");

@@ -32,7 +32,7 @@ pub struct Rescue {
 }
 
 /// The cluster, as far as the decision needs it.
-pub struct Inventory<'a> {
+pub struct VolumeInventory<'a> {
     pub fleet: &'a Fleet,
     pub members: &'a [Member],
     pub volumes: &'a [StoredVolume],
@@ -64,7 +64,7 @@ pub(crate) fn is_from_outage(fleet: &Fleet, unit: &Unit, volume: &StoredVolume) 
     })
 }
 
-impl Inventory<'_> {
+impl VolumeInventory<'_> {
     /// Returns the volumes that outages have left on `member` and that may go, and the reason for each that must stay.
     /// If there is none of either, returns the reason for that.
     pub fn plan_outage(&self, member: &str, is_forced: bool) -> (Vec<Rescue>, Vec<String>) {
@@ -298,7 +298,7 @@ mod tests {
             member: None,
             is_forced,
         };
-        let planned = Inventory {
+        let planned = VolumeInventory {
             fleet,
             members,
             volumes,
@@ -336,7 +336,7 @@ mod tests {
             named("homelab.rescue.77.0"),
             live("m2"),
         ];
-        let inventory = Inventory {
+        let inventory = VolumeInventory {
             fleet: &fleet(),
             members: &[],
             volumes,
@@ -373,7 +373,7 @@ mod tests {
             for (_, record) in fleet.data.values_mut() {
                 record.points[0].is_from_outage = is_from_outage;
             }
-            let inventory = Inventory {
+            let inventory = VolumeInventory {
                 fleet: &fleet,
                 members: &[],
                 volumes,

@@ -2,7 +2,7 @@
 
 use domain_fleet::store::history::EventKind;
 use domain_fleet::volume_copy::StoredVolume;
-use domain_protection::rescue::{Inventory, Request, Rescue};
+use domain_protection::rescue::{Request, Rescue, VolumeInventory};
 
 use crate::cluster::Cluster;
 use crate::context::Context;
@@ -34,14 +34,14 @@ pub async fn plan_outage(
 /// Reads the volumes, the records and the members, and lets `decide` choose from them.
 pub(crate) async fn with_inventory<T>(
     cluster: &Cluster,
-    decide: impl FnOnce(&Inventory<'_>) -> T,
+    decide: impl FnOnce(&VolumeInventory<'_>) -> T,
 ) -> Result<T, Error> {
     // This list shows whether there are root disks among the volumes.
     observe::list(cluster).await?;
     // The records come second, because a move is on record before it renames a volume.
     let volumes = observe::stored::read(cluster).await?;
     let snapshot = read_basic(cluster).await?;
-    let inventory = Inventory {
+    let inventory = VolumeInventory {
         fleet: &snapshot.fleet,
         members: &snapshot.listing.members,
         volumes: &volumes,

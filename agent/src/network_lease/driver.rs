@@ -9,7 +9,7 @@ use domain_fleet::store::network_lease::{BootId, LeaseId, LeaseMember};
 use domain_fleet::view::FleetView;
 use domain_protection::network_lease::fence::Poll;
 use domain_protection::network_lease::message::{Message, Output, Ticket};
-use domain_protection::network_lease::{Hearing, Memory, Node, Peers, Setup, Step, Table};
+use domain_protection::network_lease::{Hearing, LeaseSetup, Memory, Node, Peers, Step, Table};
 use reconcile::network_lease::PollRequest;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
@@ -25,7 +25,7 @@ pub(super) struct LeaseDriver {
     started_at: Instant,
     /// `None` without the member's lock.
     pub(super) node: Option<Node>,
-    pub(super) setup: Setup,
+    pub(super) setup: LeaseSetup,
     pub(super) peers: Peers,
     pub(super) releases: ReleaseHandler,
     polls: Vec<(Poll, oneshot::Sender<Duration>)>,
@@ -48,7 +48,7 @@ impl LeaseDriver {
             host,
             started_at: Instant::now(),
             node: None,
-            setup: Setup::default(),
+            setup: LeaseSetup::default(),
             peers: Peers::default(),
             releases: ReleaseHandler::new(fleet_project),
             polls: Vec::new(),

@@ -21,7 +21,7 @@ use core::time::Duration;
 pub use holder::Step;
 pub use node::{Memory, Node, Table};
 pub use peers::{Hearing, Peers};
-pub use setup::Setup;
+pub use setup::LeaseSetup;
 pub use situation::{LocalState, Situation, situations};
 
 /// The time between two renewals.

@@ -8,7 +8,7 @@ use domain_fleet::view::FleetView;
 use super::{Hearing, LocalState, Node, Step, Table, situations};
 
 #[derive(Debug, Default)]
-pub struct Setup {
+pub struct LeaseSetup {
     /// Whether the member's folder was there at the last attempt to lock it.
     pub has_folder: bool,
     /// Whether the last pass has found a need for leases.
@@ -21,7 +21,7 @@ pub struct Setup {
     pub unguardable: BTreeMap<String, String>,
 }
 
-impl Setup {
+impl LeaseSetup {
     /// Whether the agent sends beats.
     pub fn is_active(&self) -> bool {
         self.is_used || self.has_folder
@@ -79,14 +79,14 @@ mod tests {
 
     #[test]
     fn only_a_lost_table_restarts_an_agent_during_its_rollout() {
-        let flushed = Setup {
+        let flushed = LeaseSetup {
             had_table: true,
             has_folder: true,
-            ..Setup::default()
+            ..LeaseSetup::default()
         };
-        let new = Setup {
+        let new = LeaseSetup {
             has_new_hook: true,
-            ..Setup::default()
+            ..LeaseSetup::default()
         };
         assert!(
             flushed.needs_restart(Table::Gone, true)

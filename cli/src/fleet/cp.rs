@@ -21,7 +21,7 @@ use super::exec::parse_user;
 use super::replica::Selection;
 use super::{Result, text};
 use local::Local;
-use mounts::{Access, Mounts};
+use mounts::{MountAccess, Mounts};
 use transfer::Transfer;
 
 #[derive(Args)]
@@ -99,7 +99,7 @@ pub(super) async fn run(args: Cp) -> Result<String> {
     }
     let mounts = Mounts::read(&cluster, &look, app, workloads.first()).await?;
     if !is_upload {
-        let (remote, inner) = mounts.connect(path, Access::Read).await?;
+        let (remote, inner) = mounts.connect(path, MountAccess::Read).await?;
         let transfer = Transfer::scan(&remote, &inner, args.chown).await?;
         let target = transfer.target(path, &Local, &args.destination).await?;
         let is_new = !Path::new(&target).is_dir();
@@ -125,11 +125,11 @@ pub(super) async fn run(args: Cp) -> Result<String> {
             let unit = look.fleet.unit_of(app);
             return replace::run(&cluster, &look, &unit, disk.volume, &transfer, &args).await;
         }
-        let (remote, inner) = mounts.connect(path, Access::Fill).await?;
+        let (remote, inner) = mounts.connect(path, MountAccess::Fill).await?;
         subfolder::check_empty(&remote, &inner, &args).await?;
         (remote, inner)
     } else {
-        let (remote, inner) = mounts.connect(path, Access::Write).await?;
+        let (remote, inner) = mounts.connect(path, MountAccess::Write).await?;
         let target = transfer.target(&args.source, &remote, &inner).await?;
         (remote, target)
     };

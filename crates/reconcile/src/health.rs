@@ -39,7 +39,7 @@ pub(crate) struct ProbeTarget {
     /// The declared `health.address`.
     declared_address: Option<Ipv4Addr>,
     /// How the check reaches the workload.
-    access: Access,
+    route: ProbeRoute,
     /// Whether Incus connects from inside the workload.
     is_from_inside: bool,
     /// Whether the workload must have an address from the LAN's DHCP server.
@@ -50,7 +50,7 @@ pub(crate) struct ProbeTarget {
 
 /// How a health check reaches a workload.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-enum Access {
+enum ProbeRoute {
     /// At the workload's own address.
     #[default]
     Direct,
@@ -62,25 +62,25 @@ enum Access {
     NoLease,
 }
 
-impl Access {
+impl ProbeRoute {
     fn to(workload: &Workload, nics: Option<&Nics>, service_state: &ServiceState) -> Self {
         let is_unrouted = service_state.unrouted.contains(&workload.member);
         if (is_unrouted || service_state.needs_lease)
             && !service_state.leases.contains_key(&workload.name)
         {
-            return Access::NoLease;
+            return ProbeRoute::NoLease;
         }
         if !is_unrouted || nics.is_some_and(Nics::is_checked_from_inside) {
-            return Access::Direct;
+            return ProbeRoute::Direct;
         }
         let host = service_state.network.hosts.get(&workload.member);
         if let Some((host, port)) = host.zip(nics.and_then(|nics| nics.check_port)) {
-            return Access::Proxied((*host, port).into());
+            return ProbeRoute::Proxied((*host, port).into());
         }
         let found = service_state
             .rules()
             .find(|(_, rule)| rule.is_check && rule.workload == workload.name);
-        Access::Forwarded(found.map(|(listen, rule)| (listen.address, rule.port.listen).into()))
+        ProbeRoute::Forwarded(found.map(|(listen, rule)| (listen.address, rule.port.listen).into()))
     }
 }
 
@@ -112,7 +112,7 @@ impl ProbeTarget {
     pub(crate) fn inside(self) -> Self {
         Self {
             is_from_inside: true,
-            access: Access::Direct,
+            route: ProbeRoute::Direct,
             ..self
         }
     }
@@ -128,11 +128,11 @@ impl ProbeTarget {
             needs_lan_lease: nics.is_some_and(|nics| nics.has_lan) && spec.networking.uses_dhcp(),
             declared_address: spec.health.address,
             addresses: OnceLock::new(),
-            access: observation
+            route: observation
                 .service_state
                 .as_ref()
-                .map_or(Access::Direct, |service_state| {
-                    Access::to(workload, nics, service_state)
+                .map_or(ProbeRoute::Direct, |service_state| {
+                    ProbeRoute::to(workload, nics, service_state)
                 }),
         }
     }
@@ -148,7 +148,7 @@ pub(crate) async fn probe(
     secrets: &Secrets,
 ) -> Option<Probe> {
     let name = target.name.as_str();
-    if target.access == Access::NoLease {
+    if target.route == ProbeRoute::NoLease {
         let why = format!(
             "{name} has no IPv4 address on its bridge yet; its image must run a DHCP client"
         );

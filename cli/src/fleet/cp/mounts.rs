@@ -32,7 +32,7 @@ pub(super) struct Disk<'a> {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Access {
+pub(super) enum MountAccess {
     Read,
     Write,
     /// Write to one disk, whatever is mounted below it.
@@ -162,10 +162,14 @@ impl<'a> Mounts<'a> {
     }
 
     /// Returns a connection, and what `path` is called there.
-    pub(super) async fn connect(&self, path: &str, access: Access) -> Result<(Remote, String)> {
+    pub(super) async fn connect(
+        &self,
+        path: &str,
+        access: MountAccess,
+    ) -> Result<(Remote, String)> {
         let (cluster, app, wanted) = (self.cluster, self.app, parts(path));
         let innermost = self.disks.iter().rfind(|(point, _)| {
-            wanted.starts_with(point) || access != Access::Fill && point.starts_with(&wanted)
+            wanted.starts_with(point) || access != MountAccess::Fill && point.starts_with(&wanted)
         });
         let is_running = self
             .workload
@@ -180,7 +184,7 @@ impl<'a> Mounts<'a> {
         (None, None) => Err(format!("{path} is in no volume, and the stopped app {app} has no instance. Run `homelabctl start {app}` first").into()),
         (Some((point, Some(Disk { volume, subpath }))), _) if wanted.starts_with(point) => {
             let remote = Remote::open(files::connect(cluster, volume).await?).await?;
-            if access != Access::Read {
+            if access != MountAccess::Read {
                 subfolder::create(&remote, subpath).await?;
             }
             let inner = [subpath, &wanted[point.len()..]].concat().join("/");

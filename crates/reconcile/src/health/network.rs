@@ -9,7 +9,7 @@ use domain_spec::app::secret::{Secrets, redact};
 use incus::error::TransportError;
 use incus::service::{Answer, Via};
 
-use super::{Access, ProbeTarget, inside, quoted, running};
+use super::{ProbeRoute, ProbeTarget, inside, quoted, running};
 use crate::cluster::Cluster;
 use crate::health::dialer::{Dialer, is_unreachable};
 
@@ -70,7 +70,7 @@ pub(super) async fn tcp(
     if target.is_from_inside {
         return inside::check(cluster, (&target.name, address), None, &Secrets::default()).await;
     }
-    let via = if matches!(target.access, Access::Proxied(_)) {
+    let via = if matches!(target.route, ProbeRoute::Proxied(_)) {
         Via::Proxy
     } else {
         Via::Direct
@@ -91,7 +91,7 @@ pub(super) async fn tcp(
 pub(super) async fn address(
     cluster: &Cluster,
     target @ ProbeTarget {
-        name, nics, access, ..
+        name, nics, route, ..
     }: &ProbeTarget,
     port: u16,
 ) -> Option<Result<SocketAddr, String>> {
@@ -105,10 +105,10 @@ pub(super) async fn address(
     if nics.attachment.is_some() {
         return Some(Ok((Ipv4Addr::LOCALHOST, port).into()));
     }
-    match access {
-        Access::Forwarded(address) => return address.map(Ok),
-        Access::Proxied(address) => return Some(Ok(*address)),
-        Access::Direct | Access::NoLease => {}
+    match route {
+        ProbeRoute::Forwarded(address) => return address.map(Ok),
+        ProbeRoute::Proxied(address) => return Some(Ok(*address)),
+        ProbeRoute::Direct | ProbeRoute::NoLease => {}
     }
     let address = state
         .service_address(|name, hwaddr| nics.is_checked(name, hwaddr))

@@ -12,7 +12,7 @@ use domain_fleet::root_disk::carrier::is_root_disk;
 use domain_fleet::site::Site;
 use domain_fleet::unit::Unit;
 use domain_fleet::volume_copy::{Role, StoredVolume, VolumeCopy};
-use domain_protection::backup::location::{self, Access};
+use domain_protection::backup::location::{self, RepositoryAccess};
 use domain_protection::backup::restic;
 use domain_spec::app::keys::EVACUATE;
 use domain_spec::app::secret::Secrets;
@@ -50,7 +50,7 @@ pub(super) struct Container<'a> {
     /// `None` leaves the network to the profile `default`.
     pub(super) nic: Option<Device>,
     pub(super) disks: Vec<Device>,
-    pub(super) access: Access,
+    pub(super) access: RepositoryAccess,
 }
 
 /// A running container with restic.
@@ -100,7 +100,7 @@ impl<'a> Container<'a> {
             member: restic::member(site, unit),
             nic: restic::nic(site),
             disks: Vec::new(),
-            access: Access::Read,
+            access: RepositoryAccess::Read,
         }
     }
 

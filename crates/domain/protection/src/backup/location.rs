@@ -11,19 +11,21 @@ const SHARE_PATH: &str = "/share";
 
 /// What a container does with the repository.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Access {
+pub enum RepositoryAccess {
     None,
     Read,
     Write,
 }
 
 /// Returns the share that the container needs.
-pub fn mount(backup: &Backup, access: Access) -> Option<ShareMount<'_>> {
+pub fn mount(backup: &Backup, access: RepositoryAccess) -> Option<ShareMount<'_>> {
     Some(ShareMount {
         name: "backup",
-        share: backup.share().filter(|_| access != Access::None)?,
+        share: backup
+            .share()
+            .filter(|_| access != RepositoryAccess::None)?,
         path: SHARE_PATH,
-        is_read_only: access != Access::Write,
+        is_read_only: access != RepositoryAccess::Write,
         must_wait: false,
     })
 }

@@ -7,7 +7,7 @@ use domain_spec::protection::declared::{DeclaredBackup, DeclaredProtection, chec
 use domain_spec::value::given::Given;
 
 use super::{known, read, with_backup};
-use crate::backup::location::{self, Access};
+use crate::backup::location::{self, RepositoryAccess};
 
 fn on_nas(folder: &str, change: impl FnOnce(&mut DeclaredBackup)) -> DeclaredProtection {
     let mut backup = DeclaredBackup {
@@ -116,7 +116,12 @@ fn only_a_backup_may_write_to_the_share() {
     let backup = valid(&on_nas(".", |_| {}));
     let is_read_only = |access| location::mount(&backup, access).map(|mount| mount.is_read_only);
     assert_eq!(
-        [Access::None, Access::Read, Access::Write].map(is_read_only),
+        [
+            RepositoryAccess::None,
+            RepositoryAccess::Read,
+            RepositoryAccess::Write
+        ]
+        .map(is_read_only),
         [None, Some(true), Some(false)]
     );
 }

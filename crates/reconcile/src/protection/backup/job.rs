@@ -7,7 +7,7 @@ use domain_fleet::operation::{self, Kind, Target};
 use domain_fleet::store::upload::Upload;
 use domain_fleet::unit::Unit;
 use domain_fleet::volume_copy::{Role, VolumeCopy};
-use domain_protection::backup::location::{self, Access};
+use domain_protection::backup::location::{self, RepositoryAccess};
 use domain_protection::backup::repository::Ownership;
 use domain_protection::backup::restic;
 use domain_spec::protection::Backup;
@@ -93,7 +93,7 @@ impl Job<'_> {
         }
         let (fence, site) = (&self.fence, &subject.site);
         let mut container = Container::new(fence, site, unit, (BACKUP_OF, unit.key()));
-        container.access = Access::Write;
+        container.access = RepositoryAccess::Write;
         container
             .disks
             .extend(cache::prepare(fence, site, unit, &container.member).await);

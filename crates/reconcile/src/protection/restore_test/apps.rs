@@ -5,7 +5,7 @@ use core::time::Duration;
 use domain_fleet::observation::Probe;
 use domain_fleet::store::record::Record as _;
 use domain_fleet::store::scratch::Scratch;
-use domain_protection::backup::location::Access;
+use domain_protection::backup::location::RepositoryAccess;
 use domain_protection::restore_test::{
     Sandbox, Sighting, TestApp, Trial, Verdict, judge_network_check, network_check,
 };
@@ -68,7 +68,7 @@ pub(super) async fn start_and_check(fence: &Fence<'_>, sandbox: &Sandbox<'_>) ->
             (Scratch::KEY, sandbox.plan.copy.id.clone()),
         );
         container.nic = Some(sandbox.nic());
-        container.access = Access::None;
+        container.access = RepositoryAccess::None;
         prober = Some(container.start().await?);
     }
     for candidate in &mut candidates {

@@ -13,7 +13,7 @@ use domain_fleet::volume_copy::{DATA_ID, DATA_OF, ORIGIN, ROLE, Role, Source, St
 use domain_spec::value::moment::Moment;
 
 use crate::collector;
-use crate::rescue::Inventory;
+use crate::rescue::VolumeInventory;
 use crate::retirement::{self, Retire};
 
 /// The work that cleans up.
@@ -120,8 +120,8 @@ pub fn of_destroy(
 }
 
 /// Whether a standby's copy or a retired volume may go with its member, which is about to leave the cluster.
-pub fn is_spare(inventory: &Inventory<'_>, unit: &Unit, volume: &StoredVolume) -> bool {
-    let Inventory {
+pub fn is_spare(inventory: &VolumeInventory<'_>, unit: &Unit, volume: &StoredVolume) -> bool {
+    let VolumeInventory {
         fleet,
         members,
         volumes,

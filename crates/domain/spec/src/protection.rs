@@ -9,8 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::app::Setting;
-use crate::app::share::{Protocol, Share};
+use crate::app::share::Share;
 use crate::image::Image;
 use crate::value::issue::{Issue, Step as PathStep};
 use schedule::TimeOfDay;
@@ -31,10 +30,6 @@ pub struct Protection {
     /// The volumes that backups leave out, by their key in `volumes`.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub excluded: BTreeSet<String>,
-    /// Whether a failed member still has an outdated volume with the live name. Older releases can't read this field,
-    /// and so never start the app on that volume.
-    #[serde(skip_serializing_if = "core::ops::Not::not")]
-    pub has_stale_twin: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -172,44 +167,9 @@ impl Protection {
             .is_some_and(|standby| standby.every() < declared::MIN_INTERVAL)
     }
 
-    /// Returns the attributes that an agent of release 0.2 can't read.
-    pub fn recent_settings(&self) -> impl Iterator<Item = Setting> {
-        let of_standby = self.standby.iter().flat_map(|standby| {
-            [
-                (standby.failover == Failover::Auto, "standby.failover"),
-                (standby.max_loss_seconds.is_some(), "standby.max_loss"),
-            ]
-        });
-        let of_backup = self.backup.iter().flat_map(|backup| {
-            [
-                (backup.at.is_some(), "backup.at"),
-                (backup.test_every_seconds.is_some(), "backup.test_every"),
-                (backup.keep_within_seconds.is_some(), "backup.keep.within"),
-            ]
-        });
-        let share = self.backup.as_ref().and_then(Backup::share);
-        let of_share = share.map(|share| Setting {
-            name: match share.protocol {
-                Protocol::Nfs => "backup.nfs",
-                Protocol::Smb => "backup.smb",
-            },
-            extension: None,
-            since: "0.4.0",
-        });
-        let all = of_standby.chain(of_backup);
-        all.filter(|(is_set, _)| *is_set)
-            .map(|(_, name)| Setting {
-                name,
-                extension: None,
-                since: "0.3.0",
-            })
-            .chain(of_share)
-    }
-
     /// Takes the values that the user doesn't declare from `published`. So restic's image keeps its digest.
     #[must_use]
     pub fn with_resolved_of(mut self, published: &Self) -> Self {
-        self.has_stale_twin = published.has_stale_twin;
         if let (Some(own), Some(theirs)) = (&mut self.backup, &published.backup)
             && own.image.has_same_name(&theirs.image)
         {
@@ -220,7 +180,6 @@ impl Protection {
 
     /// Removes the values that the user doesn't declare.
     pub(crate) fn clear_resolved(&mut self) {
-        self.has_stale_twin = false;
         if let Some(backup) = &mut self.backup {
             backup.image.digest = None;
         }

@@ -116,8 +116,8 @@ pub struct Slot {
     /// The last failure at this place. A successful rollout clears it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed: Option<FailureRecord>,
-    /// The address that an exclusive app keeps at this place across generations. Older homelab releases drop this field
-    /// when they write the record. The next rollout then reads the address from the workload.
+    /// The address that an exclusive app keeps at this place across generations. If it is missing, the next rollout
+    /// reads the address from the workload.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub address: Option<FixedAddress>,
     /// The members on which the next workload has failed. A successful rollout clears them.
@@ -343,11 +343,7 @@ impl RolloutRecord {
 
 /// Truncates an error to [`MAX_ERROR_BYTES`] bytes, at a character boundary.
 pub fn truncate_error(error: &str) -> String {
-    let mut end = error.len().min(MAX_ERROR_BYTES);
-    while !error.is_char_boundary(end) {
-        end -= 1;
-    }
-    error[..end].to_owned()
+    error[..error.floor_char_boundary(MAX_ERROR_BYTES)].to_owned()
 }
 
 #[cfg(test)]

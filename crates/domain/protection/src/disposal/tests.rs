@@ -52,7 +52,7 @@ fn is_deleted(change: fn(&mut Case)) -> bool {
         Member::with_status("m3", MemberStatus::Online),
     ];
     let volumes = [case.live, case.copy];
-    let inventory = Inventory {
+    let inventory = VolumeInventory {
         fleet: &fleet,
         members: &members,
         volumes: &volumes,

@@ -7,7 +7,7 @@ use domain_spec::protection::declared::{DeclaredBackup, DeclaredProtection, chec
 use domain_spec::value::given::Given;
 
 use super::{known, read, with_backup};
-use crate::backup::location::{self, Access};
+use crate::backup::location::{self, RepositoryAccess};
 
 fn on_nas(folder: &str, change: impl FnOnce(&mut DeclaredBackup)) -> DeclaredProtection {
     let mut backup = DeclaredBackup {
@@ -46,16 +46,11 @@ fn moving_the_secrets_into_the_backup_changes_nothing() {
 }
 
 #[test]
-fn the_share_is_part_of_the_repositorys_name_and_needs_new_agents() {
+fn the_share_is_part_of_the_repositorys_name() {
     let declared = on_nas("my lab/a", |_| {});
     let backup = valid(&declared);
     assert_eq!(backup.repository, "//nas.lan/backups/my lab/a");
     assert_eq!(location::in_container(&backup), "/share/my lab/a");
-    let protection = read(&declared).0.expect("a protection");
-    let settings = protection
-        .recent_settings()
-        .map(|one| (one.name, one.since));
-    assert_eq!(Vec::from_iter(settings), [("backup.smb", "0.4.0")]);
 }
 
 #[test]
@@ -121,7 +116,12 @@ fn only_a_backup_may_write_to_the_share() {
     let backup = valid(&on_nas(".", |_| {}));
     let is_read_only = |access| location::mount(&backup, access).map(|mount| mount.is_read_only);
     assert_eq!(
-        [Access::None, Access::Read, Access::Write].map(is_read_only),
+        [
+            RepositoryAccess::None,
+            RepositoryAccess::Read,
+            RepositoryAccess::Write
+        ]
+        .map(is_read_only),
         [None, Some(true), Some(false)]
     );
 }

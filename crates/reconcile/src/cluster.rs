@@ -1,31 +1,25 @@
-//! The connection to a cluster: the client, the projects and pools to use, and the caches that all apps share.
+//! The connection to a cluster: the client, and the projects and pools to use.
 
 pub(crate) mod event_waiter;
 pub(crate) mod single_flight;
+mod state;
 
+use std::any::Any;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
-use domain_fleet::facts::{ClusterInstance, Facts};
-use domain_fleet::store::entry::{ResumeInfo, RevisionName};
+use domain_fleet::store::entry::ResumeInfo;
 use domain_spec::app::{Volume, VolumeClass, pool};
 use domain_spec::image::login::Logins;
 use domain_workloads::preflight::SHARED_DRIVERS;
-use incus::image::Image;
-use incus::operation::Operation;
 use incus::server::{self, Server};
 use incus::{Client, Fingerprint, storage};
 use tokio::sync::{Mutex, Semaphore};
 
-use crate::app::rollout::reservation::Reservations;
-use crate::cluster::event_waiter::SharedEvents;
-use crate::cluster::single_flight::SingleFlight;
+use crate::context::clock;
 use crate::error::Error;
-use crate::image::{Configs, Pulls};
-use crate::observe::Listing;
-use crate::store::Fleet;
-use crate::store::run::RunState;
+use state::State;
 
 /// How many apps may execute steps at the same time. An app that is only waiting doesn't count.
 const APPS_AT_A_TIME: usize = 10;
@@ -78,56 +72,30 @@ pub struct Cluster {
     pub(crate) image_cache: Option<PathBuf>,
     /// The client and caches for joining, updating and removing members. This client ignores standalone servers, so it
     /// may connect to a different server than `client` does and can't share its caches.
-    for_members: (Client, Arc<Shared>),
+    for_members: (Client, Arc<State>),
     /// An app holds one permit while it executes steps.
     pub(crate) permits: Arc<Semaphore>,
-    pub(crate) reservations: Arc<Reservations>,
-    /// Which images are being pulled, used or deleted.
-    pub(crate) pulls: Arc<Pulls>,
-    /// The configurations of the OCI images that this process has read.
-    pub(crate) image_configs: Arc<Configs>,
-    /// The read requests, locks and event stream that concurrent apps share.
-    pub(crate) reads: Arc<Shared>,
-    /// The heartbeat that shows the agents that this process is still running.
-    pub(crate) run: Arc<RunState>,
+    /// The id by which the agents know this process.
+    pub(crate) run_id: String,
+    shared: Arc<State>,
+    process_wide: Arc<State>,
     known: Arc<Mutex<CachedServer>>,
-}
-
-/// Reads, locks and events that concurrent apps share. For example, one list request serves all apps that wait for it.
-#[derive(Default)]
-pub(crate) struct Shared {
-    pub(crate) listing: SingleFlight<Listing>,
-    pub(crate) fleet: SingleFlight<Fleet>,
-    pub(crate) revisions: SingleFlight<Vec<RevisionName>>,
-    pub(crate) facts: SingleFlight<Facts>,
-    /// The instances of all projects.
-    pub(crate) neighbours: SingleFlight<Vec<ClusterInstance>>,
-    pub(crate) images: SingleFlight<Vec<Image>>,
-    pub(crate) operations: SingleFlight<Vec<Operation>>,
-    pub(crate) networks: crate::observe::networks::Shared,
-    pub(crate) volumes: crate::observe::volume_list::Shared,
-    /// The clean-up of unused images. Rollouts that end at the same time share one clean-up.
-    pub(crate) sweeps: SingleFlight<()>,
-    /// Bridges and network forwards.
-    pub(crate) services: crate::service::Shared,
-    /// A stack holds this lock while it picks and stores its member, so that the next stack sees that choice.
-    pub(crate) placing: Mutex<()>,
-    /// One lock per stack for writing its hosts files, because Incus doesn't append atomically.
-    pub(crate) stacks: crate::stack::locks::Locks<Mutex<()>>,
-    /// One lock per isolated stack. Starts share it, and a change of the bridge takes it alone.
-    pub(crate) stack_bridges: crate::stack::locks::Locks<tokio::sync::RwLock<()>>,
-    pub(crate) networking: crate::networking::Shared,
-    pub(crate) hardware: crate::app::hardware::Answers,
-    pub(crate) builds: crate::image::Builds,
-    pub(crate) root_disks: crate::root_disk::Presence,
-    /// The stream of instance events.
-    pub(crate) events: SharedEvents,
 }
 
 /// The cached server info, with the certificate fingerprint of the cluster that it came from.
 type CachedServer = Option<(Option<Fingerprint>, Arc<Server>)>;
 
 impl Cluster {
+    /// Returns a cache or a lock that all apps of this process share. Its type identifies it.
+    pub(crate) fn shared<T: Any + Default + Send + Sync>(&self) -> &T {
+        self.shared.get()
+    }
+
+    /// Like [`shared`](Self::shared), but the changes of members share it too, although they may use another server.
+    pub(crate) fn process_wide<T: Any + Default + Send + Sync>(&self) -> &T {
+        self.process_wide.get()
+    }
+
     /// The pool for root disks and local volumes: the configured pool, or else the cluster's default pool.
     ///
     /// `preflight::facts` finds the default pool, so read the facts first. Before that, this returns `local`.
@@ -185,12 +153,10 @@ impl Cluster {
             logins: Logins::default(),
             agent_images: None,
             image_cache: None,
-            reservations: Arc::default(),
             permits: Arc::new(Semaphore::new(APPS_AT_A_TIME)),
-            pulls: Arc::default(),
-            image_configs: Arc::default(),
-            reads: Arc::default(),
-            run: Arc::default(),
+            run_id: clock::writer(),
+            shared: Arc::default(),
+            process_wide: Arc::default(),
             known: Arc::default(),
         }
     }
@@ -235,10 +201,10 @@ impl Cluster {
     /// Returns a copy for joining, updating and removing members. The copy's client skips endpoints that are standalone
     /// servers, such as a machine that has yet to join.
     pub(crate) fn for_members(&self) -> Self {
-        let (client, reads) = self.for_members.clone();
+        let (client, shared) = self.for_members.clone();
         Self {
             client,
-            reads,
+            shared,
             ..self.clone()
         }
     }
@@ -295,8 +261,8 @@ mod tests {
             cluster.for_members(),
             cluster.clone().for_members().for_members(),
         );
-        assert!(Arc::ptr_eq(&one.reads, &other.reads));
-        assert!(!Arc::ptr_eq(&one.reads, &cluster.reads));
+        assert!(Arc::ptr_eq(&one.shared, &other.shared));
+        assert!(!Arc::ptr_eq(&one.shared, &cluster.shared));
     }
 
     #[test]

@@ -22,6 +22,7 @@ use crate::error::{Error, RolloutError};
 use crate::observe::snapshot::{Snapshot, read_basic};
 use crate::service::bridge;
 use crate::stack::isolation;
+use crate::stack::locks::Locks;
 use crate::store::{self, Fleet};
 
 /// The maximum number of attempts to update the hosts files, in case another program keeps changing them.
@@ -34,6 +35,14 @@ const RETRY_PAUSE: Duration = Duration::from_secs(2);
 
 /// How many files are updated at a time.
 const CONCURRENCY: usize = 4;
+
+/// Incus doesn't append to a file atomically, so one task at a time writes the files of a stack or a network.
+#[derive(Default)]
+pub(crate) struct HostsLocks {
+    pub(crate) stacks: Locks<tokio::sync::Mutex<()>>,
+    /// Each lock has the time at which the last successful update began.
+    networks: Locks<tokio::sync::Mutex<Option<Instant>>>,
+}
 
 /// The workloads that share a set of names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -97,14 +106,14 @@ pub(crate) async fn write(
 /// The first error. The other workloads are still updated.
 #[tracing::instrument(name = "names", level = "error", skip(context))]
 pub(crate) async fn sync(context: &Context, scope: Scope<'_>) -> Result<(), Error> {
-    let (reads, asked_at) = (&context.cluster.reads, Instant::now());
+    let (locks, asked_at) = (context.cluster.shared::<HostsLocks>(), Instant::now());
     match scope {
         Scope::Stack(stack) => {
-            let _guard = reads.stacks.of(stack).lock_owned().await;
+            let _guard = locks.stacks.of(stack).lock_owned().await;
             run_rounds(context, scope).await
         }
         Scope::Network(network) => {
-            let mut last = reads.networking.names.of(network).lock_owned().await;
+            let mut last = locks.networks.of(network).lock_owned().await;
             // The apps that have waited for the lock share one update.
             if *last <= Some(asked_at) {
                 let began_at = Instant::now();

@@ -24,11 +24,11 @@ use incus::image;
 use incus::image_server::{self, ImageQuery, Name};
 
 use crate::cluster::Cluster;
+use crate::cluster::single_flight::SingleFlight;
 use crate::error::{Error, ImageError};
 use crate::observe;
 
-pub(crate) use builds::{Builds, known_equivalent};
-pub(crate) use config::Configs;
+pub(crate) use builds::known_equivalent;
 pub use config::config;
 pub use config::disk::folder as cache_folder;
 pub(crate) use keep::{PullContext, ensure, must_pull};
@@ -122,14 +122,20 @@ async fn resolve_local(cluster: &Cluster, reference: &ImageReference) -> Result<
 
 /// Returns the fingerprints of the images that Incus has cached for other instances, and will expire.
 pub async fn expiring(cluster: &Cluster) -> Result<Vec<String>, Error> {
-    let images = cluster.reads.images.last_or_read(list(cluster)).await?;
+    let images = cluster
+        .shared::<SingleFlight<Vec<Image>>>()
+        .last_or_read(list(cluster))
+        .await?;
     let cached = images.iter().filter(|image| image.cached);
     Ok(cached.map(|image| image.fingerprint.clone()).collect())
 }
 
 /// Lists the cluster's images. Concurrent callers share one request.
 pub(crate) async fn all(cluster: &Cluster) -> Result<Arc<Vec<image::Image>>, Error> {
-    cluster.reads.images.read(list(cluster)).await
+    cluster
+        .shared::<SingleFlight<Vec<Image>>>()
+        .read(list(cluster))
+        .await
 }
 
 async fn list(cluster: &Cluster) -> Result<Vec<image::Image>, Error> {

@@ -77,7 +77,7 @@ pub async fn run(
                 return Ok(());
             }
             Error::unless_empty(request.unit.name(), plan.issues.clone())?;
-            match plan.first_record(&site, &context.author(), Some(cluster.run.id.clone())) {
+            match plan.first_record(&site, &context.author(), Some(cluster.run_id.clone())) {
                 Some(record) if plan.method == Method::Copy => {
                     begin(context, record, &site.fleet, on_progress).await?;
                 }
@@ -172,7 +172,7 @@ fn unfinished(context: &Context, unit: &Unit, site: &Site) -> Result<Option<Move
     let run = context
         .agent()
         .is_none()
-        .then(|| context.cluster.run.id.clone());
+        .then(|| context.cluster.run_id.clone());
     MoveRecord::resume(unit, site, &context.author(), run).map_err(|obstacle| {
         RolloutError::MovePaused {
             noun: site

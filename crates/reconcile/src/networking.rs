@@ -14,7 +14,6 @@ use domain_workloads::networking::{self as domain, tunnels};
 use domain_workloads::render::Cards;
 use incus::instance::{self, Instance};
 use tokio::sync::Mutex;
-use tokio::time::Instant;
 
 use crate::cluster::Cluster;
 use crate::context::fence::Fence;
@@ -34,8 +33,6 @@ pub(crate) struct Shared {
     runners: Locks<Mutex<()>>,
     /// Held during each change of a private network's record, or of its bridge.
     pub(crate) records: Mutex<()>,
-    /// When the last successful update of a network's hosts files began.
-    pub(crate) names: Locks<Mutex<Option<Instant>>>,
 }
 
 /// Returns the issues that prevent applying the networks of `spec`.

@@ -41,6 +41,7 @@ use instances::{OwnDevices, instances};
 use volume_list::Volumes;
 
 use crate::cluster::Cluster;
+use crate::cluster::single_flight::SingleFlight;
 use crate::error::Error;
 
 /// The instances of the project and the members of the cluster.
@@ -105,13 +106,13 @@ pub fn list(cluster: &Cluster) -> BoxFuture<'_, Result<Arc<Listing>, Error>> {
                 ..machines
             })
         };
-        cluster.reads.listing.read(fetch).await
+        cluster.shared::<SingleFlight<Listing>>().read(fetch).await
     })
 }
 
 /// Returns the last listing of this process, for work that only saves time later.
 pub(crate) async fn known_list(cluster: &Cluster) -> Result<Arc<Listing>, Error> {
-    match cluster.reads.listing.last().await {
+    match cluster.shared::<SingleFlight<Listing>>().last().await {
         Some(listing) => Ok(listing),
         None => list(cluster).await,
     }

@@ -63,7 +63,11 @@ pub async fn create(
 ) -> Result<NetworkRecord, Error> {
     let (cluster, name) = (&context.cluster, &spec.name);
     // The next network must see the subnet of this one.
-    let _only_writer = cluster.reads.networking.records.lock().await;
+    let _only_writer = cluster
+        .shared::<crate::networking::Shared>()
+        .records
+        .lock()
+        .await;
     let snapshot = retry_transient(|| read_basic(cluster)).await?;
     retry_transient(|| preflight::facts(cluster)).await?;
     let before = snapshot
@@ -185,7 +189,7 @@ pub async fn repair(context: &Context, name: &str) -> Result<(), Error> {
 pub(crate) fn follow_members(context: &Context) -> BoxFuture<'_, ()> {
     Box::pin(async move {
         let context = &context.with_cluster(context.cluster.for_members());
-        let Some(fleet) = context.cluster.reads.fleet.last().await else {
+        let Some(fleet) = store::last_fleet(&context.cluster).await else {
             return;
         };
         for name in own_networks(&context.cluster, &fleet, |_| true) {
@@ -212,7 +216,12 @@ pub async fn destroy(context: &Context, name: &str, owner: &str) -> Result<Vec<S
 
 /// Deletes a destroyed network unless apps or jobs still use it, and returns those.
 async fn finalize(context: &Context, name: &str) -> Result<Vec<String>, Error> {
-    let _only_writer = context.cluster.reads.networking.records.lock().await;
+    let _only_writer = context
+        .cluster
+        .shared::<crate::networking::Shared>()
+        .records
+        .lock()
+        .await;
     let Snapshot { fleet, listing, .. } = &read_basic(&context.cluster).await?;
     if fleet
         .networks
@@ -236,7 +245,7 @@ async fn finalize(context: &Context, name: &str) -> Result<Vec<String>, Error> {
 /// Deletes the destroyed networks that have lost their last user. Only logs a failure, because the next change tries again.
 pub(crate) fn sweep(context: &Context) -> BoxFuture<'_, ()> {
     Box::pin(async move {
-        let Some(fleet) = context.cluster.reads.fleet.last().await else {
+        let Some(fleet) = store::last_fleet(&context.cluster).await else {
             return;
         };
         for name in own_networks(&context.cluster, &fleet, |one| {

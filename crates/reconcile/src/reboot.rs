@@ -100,7 +100,7 @@ async fn begin(
         agent_start: None,
         is_scheduled,
         by: context.author().name,
-        run: (!is_scheduled).then(|| context.cluster.run.id.clone()),
+        run: (!is_scheduled).then(|| context.cluster.run_id.clone()),
         project: context.cluster.project.clone(),
         cancelled_at: None,
         unknown: Default::default(),

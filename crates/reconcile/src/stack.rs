@@ -39,6 +39,7 @@ use incus::storage::volume as request;
 use serde_json::Value as Json;
 
 use crate::app::preflight;
+use crate::app::rollout::reservation::Reservations;
 use crate::app::volume::{self, Location};
 use crate::cluster::Cluster;
 use crate::context::fence::Fence;
@@ -50,6 +51,10 @@ use crate::protection::lifecycle;
 use crate::store;
 
 pub use destroy::{Destroy, Destroyed, destroy};
+
+/// A stack holds this lock while it picks and stores its member, so that the next stack sees that choice.
+#[derive(Default)]
+struct Placing(tokio::sync::Mutex<()>);
 
 /// A stack that is to be applied.
 #[derive(Debug, Clone)]
@@ -124,7 +129,7 @@ pub fn apply<'a>(
             // Choose members for one stack at a time, so that each choice takes the earlier stacks into account.
             let prepared = async {
                 (
-                    cluster.reads.placing.lock().await,
+                    cluster.shared::<Placing>().0.lock().await,
                     Box::pin(prepare(cluster, wanted)).await,
                 )
             };
@@ -208,9 +213,11 @@ async fn prepare(
     issues.extend(check_stack(&spec, &facts));
     issues.extend(snapshot.shared_volumes.taken(&spec));
     let (unit, stacks) = (Unit::Stack(name.clone()), snapshot.fleet.stacks_by_member());
-    let chosen = cluster.reservations.choose(&unit, stacks, |expected| {
-        admit::choose_member(declared, &observed, &snapshot.fleet, &members, expected)
-    });
+    let chosen = cluster
+        .process_wide::<Reservations>()
+        .choose(&unit, stacks, |expected| {
+            admit::choose_member(declared, &observed, &snapshot.fleet, &members, expected)
+        });
     match chosen {
         Ok(member) => spec.member = member,
         Err(issue) => {

@@ -31,6 +31,7 @@ use futures_util::future::BoxFuture;
 use incus::profile::{self, ProfilePut};
 
 use crate::cluster::Cluster;
+use crate::cluster::single_flight::SingleFlight;
 use crate::context::clock;
 use crate::context::retry::retry_transient;
 use crate::error::{Error, StoreError};
@@ -51,12 +52,25 @@ const TRIES: usize = 3;
 
 /// Reads the whole fleet in one request. A missing fleet project gives an empty fleet.
 pub fn read_fleet(cluster: &Cluster) -> BoxFuture<'_, Result<Arc<Fleet>, Error>> {
-    Box::pin(async move { cluster.reads.fleet.read(list_fleet(cluster)).await })
+    Box::pin(async move {
+        cluster
+            .shared::<SingleFlight<Fleet>>()
+            .read(list_fleet(cluster))
+            .await
+    })
 }
 
 /// Returns the cached result of this process's last read of the fleet, or reads the fleet if there is none.
 pub async fn known_fleet(cluster: &Cluster) -> Result<Arc<Fleet>, Error> {
-    cluster.reads.fleet.last_or_read(list_fleet(cluster)).await
+    cluster
+        .shared::<SingleFlight<Fleet>>()
+        .last_or_read(list_fleet(cluster))
+        .await
+}
+
+/// Returns the last read of the fleet, and sends no request.
+pub(crate) async fn last_fleet(cluster: &Cluster) -> Option<Arc<Fleet>> {
+    cluster.shared::<SingleFlight<Fleet>>().last().await
 }
 
 /// Reads a fleet that has only the latest data record of `unit`. That costs Incus a tenth of the whole fleet.
@@ -97,7 +111,9 @@ async fn list_fleet(cluster: &Cluster) -> Result<Fleet, Error> {
         Ok(profiles) => {
             let profiles = profiles.iter().map(|one| (one.name.as_str(), &one.config));
             let fleet = read::fleet(&cluster.fleet_project, profiles, RFC_3339);
-            cluster.reads.root_disks.note_fleet(&fleet);
+            cluster
+                .shared::<crate::root_disk::Presence>()
+                .note_fleet(&fleet);
             Ok(fleet)
         }
         Err(error) if error.is_not_found() => Ok(Fleet::default()),
@@ -409,7 +425,10 @@ pub(crate) async fn names(cluster: &Cluster) -> Result<Arc<Vec<RevisionName>>, E
             Err(error) => Err(error.into()),
         }
     };
-    cluster.reads.revisions.read(read).await
+    cluster
+        .shared::<SingleFlight<Vec<RevisionName>>>()
+        .read(read)
+        .await
 }
 
 fn highest(names: &[RevisionName], kind: Kind, of: &str) -> u64 {

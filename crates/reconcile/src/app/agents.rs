@@ -48,7 +48,11 @@ pub(crate) async fn wait_for_upgrade(
             && snapshot.fleet.hold(&agent_app.name, snapshot.at).is_none()
             && matches!(snapshot.acting(&cluster.project), Some(Ok(_)));
         // Also wait while this process runs any rollout, which may be the upgrade or a dependency of the upgrade.
-        if is_upgrading || cluster.run.is_busy() {
+        if is_upgrading
+            || cluster
+                .process_wide::<crate::store::run::RunState>()
+                .is_busy()
+        {
             idle_since = Instant::now();
         } else if idle_since.elapsed() >= GRACE {
             return Err(Error::Preflight {

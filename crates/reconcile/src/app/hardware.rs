@@ -25,7 +25,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Whether each member meets each requirement, and when it has answered.
 #[derive(Default)]
-pub(crate) struct Answers(Mutex<BTreeMap<(String, Requirement), (bool, Instant)>>);
+struct Answers(Mutex<BTreeMap<(String, Requirement), (bool, Instant)>>);
 
 /// Excludes the members that lack one of the app's devices. A member that doesn't answer keeps its last answer. Sends no
 /// request for a container without `devices_everywhere`.
@@ -87,8 +87,7 @@ async fn is_met(
 ) -> Option<bool> {
     let answers = || {
         cluster
-            .reads
-            .hardware
+            .shared::<Answers>()
             .0
             .lock()
             .unwrap_or_else(PoisonError::into_inner)

@@ -32,7 +32,7 @@ pub fn plan(
             app,
             &snapshot.app(app),
             &context.author(),
-            &cluster.run.id,
+            &cluster.run_id,
         )
         .map_err(Error::refused)?;
     admission::check_may_change(cluster, &snapshot.fleet.app(app), app)?;

@@ -20,6 +20,7 @@ use domain_workloads::{adoption, preflight, rollout};
 use incus::{cluster, instance, network, profile, project, storage};
 
 use crate::cluster::Cluster;
+use crate::cluster::single_flight::SingleFlight;
 use crate::context::clock;
 use crate::error::{Error, RolloutError};
 use crate::observe::{self, Listing};
@@ -92,12 +93,26 @@ pub(crate) async fn check(
 
 /// Reads the cluster's `Facts`, such as its pools, networks and profiles. Concurrent callers share one read.
 pub(crate) async fn facts(cluster: &Cluster) -> Result<Arc<Facts>, Error> {
-    cluster.reads.facts.read(read_facts(cluster)).await
+    cluster
+        .shared::<SingleFlight<Facts>>()
+        .read(read_facts(cluster))
+        .await
 }
 
 /// Returns the cached `Facts`. Asks Incus only if the cache is empty or the last read has failed.
 pub async fn known_facts(cluster: &Cluster) -> Result<Arc<Facts>, Error> {
-    cluster.reads.facts.last_or_read(read_facts(cluster)).await
+    cluster
+        .shared::<SingleFlight<Facts>>()
+        .last_or_read(read_facts(cluster))
+        .await
+}
+
+/// Reads the `Facts` again if the cached ones are older than `max_age`. Ignores an error.
+pub(crate) async fn refresh_facts(cluster: &Cluster, max_age: core::time::Duration) {
+    let cache = cluster.shared::<SingleFlight<Facts>>();
+    if cache.last_within(max_age).await.is_none() {
+        let _ = facts(cluster).await;
+    }
 }
 
 /// Longest name of a storage volume, from Incus 6.0.5 on.
@@ -236,8 +251,7 @@ pub(crate) async fn with_current_instances(
 ) -> Result<Facts, Error> {
     Ok(Facts {
         instances: cluster
-            .reads
-            .neighbours
+            .shared::<SingleFlight<Vec<ClusterInstance>>>()
             .read(instances(cluster))
             .await?
             .to_vec(),

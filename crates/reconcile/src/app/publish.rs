@@ -110,7 +110,7 @@ pub(super) async fn publish(
             spec,
             before,
             fleet,
-            &context.cluster.run.id,
+            &context.cluster.run_id,
         ))
         .await?;
     }
@@ -422,7 +422,7 @@ pub(super) fn can_leave_to_agent(cluster: &Cluster, snapshot: &Snapshot, spec: &
 pub(super) fn resume_info(cluster: &Cluster, fleet: &Fleet) -> ResumeInfo {
     let agent = fleet.agent().and_then(|(_, record)| record.entry.as_ref());
     ResumeInfo {
-        run: Some(cluster.run.id.clone()),
+        run: Some(cluster.run_id.clone()),
         agent: agent.map(|entry| entry.owner.clone()),
         storage_pool: cluster.storage_pool().to_owned(),
         shared_pool: cluster.shared_pool.clone(),

@@ -33,6 +33,7 @@ use incus::operation::{self, Progress};
 
 use crate::app::{adoption, preflight};
 use crate::cluster::Cluster;
+use crate::cluster::single_flight::SingleFlight;
 use crate::context::Context;
 use crate::context::deadline::Deadline;
 use crate::context::fence::{AppLease, Fence};
@@ -382,7 +383,10 @@ pub(crate) async fn busy_instances(
                 .await?,
         )
     };
-    let operations = cluster.reads.operations.read(list).await?;
+    let operations = cluster
+        .shared::<SingleFlight<Vec<operation::Operation>>>()
+        .read(list)
+        .await?;
     let running = operations
         .iter()
         .filter(|operation| operation.progress() == Progress::Running && !operation.is_session());

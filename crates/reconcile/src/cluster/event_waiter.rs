@@ -36,7 +36,7 @@ const BACKLOG: usize = 256;
 
 /// The Incus event stream that all apps of this process share. It stays open while at least one app listens.
 #[derive(Default)]
-pub(crate) struct SharedEvents(Mutex<Weak<Stream>>);
+struct SharedEvents(Mutex<Weak<Stream>>);
 
 #[derive(Debug, Clone)]
 struct InstanceEvent {
@@ -97,7 +97,7 @@ pub(crate) struct EventWaiter {
 impl EventWaiter {
     /// Subscribes to events. If the stream can't be opened, `wait` only sleeps.
     pub(crate) async fn listen(cluster: &Cluster) -> Self {
-        let stream = cluster.reads.events.stream(cluster).await;
+        let stream = cluster.shared::<SharedEvents>().stream(cluster).await;
         let events = stream.map(|stream| {
             let receiver = stream.receiver.resubscribe();
             (stream, receiver)

@@ -12,7 +12,7 @@ use crate::cluster::Cluster;
 use crate::observe;
 
 /// The digests of the builds in each index that this process has read. Docker Hub counts each read as a pull.
-pub(crate) type Builds = Mutex<BTreeMap<(String, BTreeSet<String>), Vec<Option<String>>>>;
+type Builds = Mutex<BTreeMap<(String, BTreeSet<String>), Vec<Option<String>>>>;
 
 /// Returns the first of the `known` digests that gives each member the same image as `digest`, or else `digest`.
 pub(crate) async fn known_equivalent(
@@ -57,7 +57,7 @@ async fn builds(cluster: &Cluster, spec: &AppSpec, digest: &str) -> Option<Vec<O
     );
     let (key, mut cache) = (
         (digest.to_owned(), architectures),
-        cluster.reads.builds.lock().await,
+        cluster.shared::<Builds>().lock().await,
     );
     if !cache.contains_key(&key) {
         let found = login::repository(cluster, registry, &name.repository)

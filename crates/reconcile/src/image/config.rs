@@ -23,7 +23,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(10);
 
 /// A cache of image configurations, by server, repository and digest.
 #[derive(Default)]
-pub(crate) struct Configs {
+struct Configs {
     slots: Mutex<BTreeMap<String, Arc<Slot>>>,
     /// The architecture for which all of them are read.
     architecture: OnceCell<String>,
@@ -63,13 +63,13 @@ pub async fn config(
         return Ok(None);
     };
     let key = format!("{}/{}@{digest}", registry.url, name.repository);
-    let slot = cluster.image_configs.slot(key.clone());
+    let slot = cluster.process_wide::<Configs>().slot(key.clone());
     let mut slot = slot.lock().await;
     let answer = match slot.take().filter(Answer::is_valid) {
         Some(answer) => answer,
         None => {
             let architecture = cluster
-                .image_configs
+                .process_wide::<Configs>()
                 .architecture
                 .get_or_try_init(|| architecture(cluster))
                 .await?;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use domain_spec::image::disk::Checksum;
 use incus::image::{self, Image, SplitImage};
 
+use super::Pulls;
 use super::permits::LockMode;
 use super::{InUse, all, architecture, no_image};
 use crate::cluster::Cluster;
@@ -40,8 +41,7 @@ where
 {
     let cluster = &context.cluster;
     let importing = async {
-        let _permit = cluster
-            .pulls
+        let _permit = Pulls::of(cluster)
             .permits
             .acquire(checksum.digits(), LockMode::Shared)
             .await;
@@ -86,7 +86,7 @@ async fn find(cluster: &Cluster, checksum: &Checksum) -> Result<Option<Imported>
     let found = images
         .iter()
         .find(|image| checksum_of(image).as_ref() == Some(checksum));
-    let locked = found.and_then(|image| cluster.pulls.lock_for_use(image));
+    let locked = found.and_then(|image| Pulls::of(cluster).lock_for_use(image));
     Ok(locked.map(|image| Imported { _image: image }))
 }
 

@@ -11,6 +11,7 @@ use domain_spec::image::{Image, ImageServer, Protocol};
 use incus::Outcome;
 use incus::image::{self, Remote};
 
+use super::Pulls;
 use super::locks::InUse;
 use super::mark::{self, Mark};
 use super::permits::{LockMode, PullPermit};
@@ -103,7 +104,7 @@ pub(crate) async fn ensure(
             return Ok(image);
         }
         let permit = pull_context
-            .until_deadline(cluster.pulls.permits.acquire(digest, mode))
+            .until_deadline(Pulls::of(cluster).permits.acquire(digest, mode))
             .await?;
         match find_or_pull(cluster, image, server, pull_context, &permit).await {
             Ok(Some(image)) => return Ok(image),
@@ -127,7 +128,7 @@ async fn lock_existing(cluster: &Cluster, image: &Image) -> Result<Option<InUse>
     let Some(found) = find(cluster, image, digest).await? else {
         return Ok(None);
     };
-    let Some(in_use) = cluster.pulls.lock_for_use(&found) else {
+    let Some(in_use) = Pulls::of(cluster).lock_for_use(&found) else {
         return Ok(None);
     };
     // Another task may have deleted the image before it was locked, so check again.
@@ -153,7 +154,7 @@ async fn find_or_pull(
     for attempt in 0..=ATTEMPTS {
         if let Some(found) = find(cluster, image, digest).await? {
             adopt(cluster, image, &found).await?;
-            return Ok(cluster.pulls.lock_for_use(&found));
+            return Ok(Pulls::of(cluster).lock_for_use(&found));
         }
         if attempt == ATTEMPTS {
             break;
@@ -171,7 +172,7 @@ async fn find_or_pull(
         if !permit.try_make_exclusive() {
             return Ok(None);
         }
-        let Some(deletion) = cluster.pulls.lock_for_deletion(&existing.fingerprint) else {
+        let Some(deletion) = Pulls::of(cluster).lock_for_deletion(&existing.fingerprint) else {
             return Ok(None);
         };
         delete_conflicting(cluster, image, &existing, pull_context).await?;
@@ -199,7 +200,7 @@ async fn pull(
     pull_context: &PullContext<'_>,
     permit: &PullPermit<'_>,
 ) -> Result<Option<image::Image>, Error> {
-    if cluster.pulls.is_limited(&server.url) {
+    if Pulls::of(cluster).is_limited(&server.url) {
         return Err(Error::Image(ImageError::RateLimit {
             server: server.url.clone(),
         }));
@@ -251,7 +252,7 @@ async fn pull(
                 credentials.redact(&mut cause);
             }
             if cause.is_rate_limit() {
-                cluster.pulls.limit(&server.url);
+                Pulls::of(cluster).limit(&server.url);
             }
             return Err(pull_error(image, server, cause));
         }

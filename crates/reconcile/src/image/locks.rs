@@ -45,6 +45,10 @@ pub(super) struct DeletionGuard {
 }
 
 impl Pulls {
+    pub(crate) fn of(cluster: &crate::cluster::Cluster) -> &Arc<Self> {
+        cluster.process_wide()
+    }
+
     /// Locks an image against deletion. `None` if it is being deleted.
     pub(super) fn lock_for_use(self: &Arc<Self>, image: &Image) -> Option<InUse> {
         let mut state = self.state();

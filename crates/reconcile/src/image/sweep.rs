@@ -8,23 +8,32 @@ use domain_spec::app::key;
 use domain_spec::image::Image;
 use incus::{image, instance};
 
+use super::Pulls;
 use super::all;
 use super::mark::Mark;
 use crate::cluster::Cluster;
+use crate::cluster::single_flight::SingleFlight;
 use crate::error::Error;
 use crate::store::{self, Fleet};
+
+#[derive(Default)]
+struct Sweeps(SingleFlight<()>);
 
 /// Deletes the pulled images that no app declares and no instance was created from. An instance whose app is being
 /// destroyed doesn't protect its image. Concurrent callers share one sweep.
 pub(crate) async fn sweep(cluster: &Cluster) -> Result<(), Error> {
-    cluster.reads.sweeps.read(run(cluster)).await.map(drop)
+    cluster
+        .shared::<Sweeps>()
+        .0
+        .read(run(cluster))
+        .await
+        .map(drop)
 }
 
 /// Like [`sweep`], but sends no request if the cached image list contains no image that homelab has pulled.
 pub(crate) async fn sweep_after_rollout(cluster: &Cluster) -> Result<(), Error> {
     let images = cluster
-        .reads
-        .images
+        .shared::<SingleFlight<Vec<incus::image::Image>>>()
         .last_or_read(super::list(cluster))
         .await?;
     if pulled(&images).is_empty() {
@@ -49,7 +58,7 @@ pub(crate) async fn discard(
 
 async fn run(cluster: &Cluster) -> Result<(), Error> {
     // If another app is pulling, skip the sweep. That app sweeps when its rollout ends.
-    let Some(_permit) = cluster.pulls.permits.try_block() else {
+    let Some(_permit) = Pulls::of(cluster).permits.try_block() else {
         return Ok(());
     };
     // List images before apps. An apply publishes its app before it pulls the image, so an image that was just pulled
@@ -84,7 +93,7 @@ async fn run(cluster: &Cluster) -> Result<(), Error> {
 
 /// Deletes an image, unless a rollout of this process uses it.
 async fn delete(cluster: &Cluster, fingerprint: &str) -> Result<(), Error> {
-    let Some(_deletion) = cluster.pulls.lock_for_deletion(fingerprint) else {
+    let Some(_deletion) = Pulls::of(cluster).lock_for_deletion(fingerprint) else {
         return Ok(());
     };
     match cluster

@@ -136,7 +136,7 @@ impl Starter {
         let request = Request {
             trigger,
             id: clock::writer(),
-            process: context.agent().is_none().then(|| cluster.run.id.clone()),
+            process: context.agent().is_none().then(|| cluster.run_id.clone()),
             author: context.author(),
         };
         let run = start::plan(&view, (job, spec), &seen, request).map_err(blocked)?;

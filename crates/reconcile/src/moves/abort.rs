@@ -33,7 +33,7 @@ pub async fn plan_abort(cluster: &Cluster, unit: &Unit) -> Result<Option<Unfinis
         name: hold::person(),
         at: clock::unique(),
     };
-    let resumed = MoveRecord::resume(unit, &site, &author, Some(cluster.run.id.clone()));
+    let resumed = MoveRecord::resume(unit, &site, &author, Some(cluster.run_id.clone()));
     let Some(record) = resumed.map_err(Error::refused)? else {
         return Ok(None);
     };

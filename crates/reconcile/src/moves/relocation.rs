@@ -14,7 +14,7 @@ pub(super) async fn run(context: &Context, plan: &Plan, fleet: &Fleet) -> Result
     let Request {
         unit, to, reason, ..
     } = &plan.request;
-    let (app, run) = (unit.name(), &context.cluster.run.id);
+    let (app, run) = (unit.name(), &context.cluster.run_id);
     let record = fleet.app(app);
     if record.stopped().is_some() && plan.method != Method::Live {
         return Err(Error::refused(format!(

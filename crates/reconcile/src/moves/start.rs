@@ -69,15 +69,7 @@ impl Mover<'_> {
             store::publish(cluster, name, &entry.settled_on(self.record.home())).await?;
         }
         // The units of one failover share these facts. After an error, each rollout reads them again.
-        if cluster
-            .reads
-            .facts
-            .last_within(MAX_FACTS_AGE)
-            .await
-            .is_none()
-        {
-            let _ = preflight::facts(cluster).await;
-        }
+        preflight::refresh_facts(cluster, MAX_FACTS_AGE).await;
         let apps = self.record.unit.apps(fleet);
         let turn = &watch::Sender::new(0);
         let start = |index: usize| {

@@ -69,8 +69,7 @@ pub(crate) async fn try_run(
 ) -> Result<Option<Error>, Error> {
     let (cluster, machine) = (fence.cluster(), machine(member));
     let _only_runner = cluster
-        .reads
-        .networking
+        .shared::<super::Shared>()
         .runners
         .of(machine)
         .lock_owned()

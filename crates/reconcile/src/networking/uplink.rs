@@ -55,8 +55,7 @@ pub(crate) async fn of(
     parent: Option<&str>,
 ) -> Result<Option<Uplink>, Error> {
     let mut cached = cluster
-        .reads
-        .networking
+        .shared::<super::Shared>()
         .uplinks
         .of(&format!("{member:?} {parent:?}"))
         .lock_owned()

@@ -58,7 +58,9 @@ pub(super) async fn instances(
         OwnDevices::new(),
     );
     for one in listed {
-        cluster.reads.root_disks.note_instance(&one.seen);
+        cluster
+            .shared::<crate::root_disk::Presence>()
+            .note_instance(&one.seen);
         // A carrier counts as a volume.
         if is_carrier(&one.seen.name) {
             continue;

@@ -21,7 +21,7 @@ const CONCURRENT_READS: usize = 8;
 const MAX_AGE: Duration = Duration::from_secs(300);
 
 #[derive(Default)]
-pub(crate) struct Shared {
+struct Shared {
     list: SingleFlight<Listed>,
     names: Mutex<Vec<String>>,
     /// How often this process has noticed a change of the networks.
@@ -37,7 +37,9 @@ struct Listed {
 impl Cluster {
     /// Makes the next read list the networks again, because an event has reported a change.
     pub fn forget_networks(&self) {
-        self.reads.networks.changes.fetch_add(1, Ordering::SeqCst);
+        self.shared::<Shared>()
+            .changes
+            .fetch_add(1, Ordering::SeqCst);
     }
 }
 
@@ -105,7 +107,7 @@ fn addresses(state: &NetworkState) -> Option<BTreeMap<String, String>> {
 
 /// Like [`of_project`], for the cluster's project. Concurrent callers share one read.
 pub(crate) async fn list(cluster: &Cluster) -> Result<Arc<Vec<Network>>, Error> {
-    let shared = &cluster.reads.networks;
+    let shared = cluster.shared::<Shared>();
     let read = async {
         let changes = shared.changes.load(Ordering::SeqCst);
         let networks = Box::pin(of_project(cluster, &cluster.project)).await?;
@@ -119,7 +121,7 @@ pub(crate) async fn list(cluster: &Cluster) -> Result<Arc<Vec<Network>>, Error> 
 
 /// Returns the last [`list`], unless a network has come, gone or changed since. Each rollout begins with a new list.
 pub(crate) async fn known(cluster: &Cluster) -> Result<Arc<Vec<Network>>, Error> {
-    let shared = &cluster.reads.networks;
+    let shared = cluster.shared::<Shared>();
     let Some(last) = shared.list.last_within(MAX_AGE).await else {
         return list(cluster).await;
     };

@@ -33,7 +33,7 @@ pub(crate) type Volumes = Vec<(String, Volume)>;
 
 /// The reads of volumes that all apps of one process share.
 #[derive(Default)]
-pub(crate) struct Shared {
+struct Shared {
     list: SingleFlight<Volumes>,
     names: SingleFlight<Names>,
     root_disks: SingleFlight<Volumes>,
@@ -128,7 +128,7 @@ async fn by_name(
 async fn get(cluster: &Cluster, pool: &str, name: &VolumeName) -> Result<Volume, incus::Error> {
     let request = volume::get(&cluster.project, pool, &name.name);
     let volume = cluster.client.send(on(request, &name.member)).await?;
-    cluster.reads.volumes.cache.insert(pool, &volume);
+    cluster.shared::<Shared>().cache.insert(pool, &volume);
     Ok(volume)
 }
 
@@ -141,7 +141,7 @@ async fn at_rest(
     let Some(last_heartbeat) = machines.outages.get(member) else {
         return Ok(None);
     };
-    let mut outages = cluster.reads.volumes.outages.lock().await;
+    let mut outages = cluster.shared::<Shared>().outages.lock().await;
     outages.retain(|member, outage| machines.outages.get(member) == Some(&outage.last_heartbeat));
     let outage = outages.entry(member.to_owned()).or_insert_with(|| Outage {
         last_heartbeat: last_heartbeat.clone(),
@@ -164,11 +164,11 @@ async fn list(cluster: &Cluster) -> Result<Arc<Volumes>, Error> {
     let read = async {
         let volumes = of_pools(cluster, |pool| volume::list_of(&cluster.project, pool)).await?;
         for (pool, volume) in &volumes {
-            cluster.reads.volumes.cache.insert(pool, volume);
+            cluster.shared::<Shared>().cache.insert(pool, volume);
         }
         Ok::<_, Error>(volumes)
     };
-    cluster.reads.volumes.list.read(read).await
+    cluster.shared::<Shared>().list.read(read).await
 }
 
 async fn names(cluster: &Cluster) -> Result<Arc<Names>, Error> {
@@ -178,11 +178,11 @@ async fn names(cluster: &Cluster) -> Result<Arc<Names>, Error> {
             machines: members::machines(cluster).await?,
         })
     };
-    cluster.reads.volumes.names.read(read).await
+    cluster.shared::<Shared>().names.read(read).await
 }
 
 async fn root_disks(cluster: &Cluster) -> Result<Volumes, Error> {
-    if !cluster.reads.root_disks.is_seen() {
+    if !cluster.shared::<crate::root_disk::Presence>().is_seen() {
         return Ok(Vec::new());
     }
     let read = async {
@@ -193,7 +193,12 @@ async fn root_disks(cluster: &Cluster) -> Result<Volumes, Error> {
         }
         Ok::<_, Error>(all)
     };
-    Ok(cluster.reads.volumes.root_disks.read(read).await?.to_vec())
+    Ok(cluster
+        .shared::<Shared>()
+        .root_disks
+        .read(read)
+        .await?
+        .to_vec())
 }
 
 /// Searches every pool, because volumes stay where they are when the default pool changes.

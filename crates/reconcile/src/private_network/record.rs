@@ -27,7 +27,12 @@ pub(super) async fn update<T>(
     name: &str,
     change: impl Fn(&mut NetworkRecord, &Fleet) -> T,
 ) -> Result<Option<T>, Error> {
-    let _only_writer = context.cluster.reads.networking.records.lock().await;
+    let _only_writer = context
+        .cluster
+        .shared::<crate::networking::Shared>()
+        .records
+        .lock()
+        .await;
     let mut attempts = 1;
     loop {
         let fleet = retry_transient(|| store::read_fleet(&context.cluster)).await?;

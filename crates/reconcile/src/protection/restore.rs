@@ -54,7 +54,7 @@ async fn plan_request(
         outage,
         is_failover,
     };
-    let run = context.agent().is_none().then(|| cluster.run.id.clone());
+    let run = context.agent().is_none().then(|| cluster.run_id.clone());
     let mut record = request
         .plan(&site, &context.author(), run)
         .map_err(|reasons| Error::refused(reasons.join("; ")))?;

@@ -30,7 +30,7 @@ pub(super) async fn with<T, E: From<Error>>(
         unit: unit.clone(),
         project: cluster.project.clone(),
         purpose,
-        run: context.agent().is_none().then(|| cluster.run.id.clone()),
+        run: context.agent().is_none().then(|| cluster.run_id.clone()),
         since: clock::now(),
     };
     log_leftover(

@@ -17,6 +17,7 @@ use crate::app::volume::configure;
 use crate::context::fence::Fence;
 use crate::context::{Context, clock};
 use crate::error::Error;
+use crate::stack::locks::Locks;
 use crate::volume_copy::{self, location};
 use crate::{moves, store};
 
@@ -29,13 +30,17 @@ pub(super) struct Subject {
     turn: Option<OwnedMutexGuard<()>>,
 }
 
+/// One lock per unit, so that one task of this process at a time prepares a snapshot.
+#[derive(Default)]
+struct SnapshotLocks(Locks<tokio::sync::Mutex<()>>);
+
 impl Subject {
     pub(super) async fn read(context: &Context, unit: &Unit) -> Result<Self, Error> {
         let turn = context
             .cluster
-            .reads
-            .stacks
-            .of(&format!("snapshot of {unit}"))
+            .shared::<SnapshotLocks>()
+            .0
+            .of(&unit.key())
             .lock_owned()
             .await;
         let site = moves::site(&context.cluster, unit).await?;

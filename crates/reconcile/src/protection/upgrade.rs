@@ -78,7 +78,7 @@ pub(crate) async fn before_first_edit(context: &Context, spec: &AppSpec) -> Resu
 pub(crate) async fn before_job(context: &Context, unit: &Unit) -> Result<(), Error> {
     let fleet = crate::operation::before_apply(context, unit).await?;
     if let Some(reason) = upgrade::before_job(unit, &fleet) {
-        take_snapshot(context, unit, &context.cluster.run.id, reason, |_| false).await?;
+        take_snapshot(context, unit, &context.cluster.run_id, reason, |_| false).await?;
     }
     Ok(())
 }

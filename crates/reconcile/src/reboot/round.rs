@@ -94,7 +94,7 @@ impl<'a> Round<'a> {
             .context
             .agent()
             .is_none()
-            .then(|| cluster.run.id.clone());
+            .then(|| cluster.run_id.clone());
         let before = self.stored.replace((
             series::latest(&snapshot.fleet, Kind::Reboot, RebootRecord::NAME),
             record.clone(),

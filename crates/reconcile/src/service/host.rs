@@ -88,7 +88,7 @@ pub(crate) async fn address(
     networks: &[Network],
     member: &Option<String>,
 ) -> Result<Option<Ipv4Addr>, Error> {
-    let mut hosts = cluster.reads.services.hosts.lock().await;
+    let mut hosts = cluster.shared::<super::Shared>().hosts.lock().await;
     if let Some((address, _)) = hosts.get(member).filter(|(_, at)| at.elapsed() < CACHE_TTL) {
         return Ok(Some(*address));
     }

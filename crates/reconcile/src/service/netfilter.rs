@@ -80,7 +80,10 @@ async fn probe(cluster: &Cluster, bridge: &str, member: &Option<String>) -> Resu
             .to_owned(),
         ..ForwardPut::default()
     };
-    let _writing = cluster.reads.services.lock_forwards(member).await;
+    let _writing = cluster
+        .shared::<super::Shared>()
+        .lock_forwards(member)
+        .await;
     let create = on(forward::create(project, bridge, address, &empty), member);
     let is_created = is_accepted(cluster, create).await?;
     if is_created || is_left_behind(cluster, bridge, member).await? {

@@ -18,8 +18,7 @@ const CONCURRENT_LISTS: usize = 8;
 /// Reads bridges, network forwards and the addresses of members. Concurrent callers share one read.
 pub(crate) async fn network(cluster: &Cluster, listing: &Listing) -> Result<Arc<Network>, Error> {
     cluster
-        .reads
-        .services
+        .shared::<super::Shared>()
         .network
         .read(Box::pin(read(cluster, listing)))
         .await

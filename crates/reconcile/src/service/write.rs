@@ -181,7 +181,10 @@ impl<'a> Writer<'a> {
             address,
         } = self.listen;
         let (project, address) = (&cluster.project, &address.to_string());
-        let guard = cluster.reads.services.lock_forwards(member).await;
+        let guard = cluster
+            .shared::<super::Shared>()
+            .lock_forwards(member)
+            .await;
         let build = || async {
             let before = self.read().await?;
             self.admit(before.as_ref(), &share.rules)?;
@@ -201,7 +204,10 @@ impl<'a> Writer<'a> {
                 // during the handover, so that other apps don't wait.
                 drop(guard);
                 self.hand_over().await;
-                let _guard = cluster.reads.services.lock_forwards(member).await;
+                let _guard = cluster
+                    .shared::<super::Shared>()
+                    .lock_forwards(member)
+                    .await;
                 self.recreate(share).await
             }
             // Another process has created or deleted the forward since the read.

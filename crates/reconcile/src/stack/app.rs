@@ -116,7 +116,12 @@ pub(crate) async fn before_start(
     if spec.stack_volumes.is_empty() || (user.is_none() && !can_fill && !has_subpath) {
         return Ok(None);
     }
-    let guard = cluster.reads.stacks.of(&stack.name).lock_owned().await;
+    let guard = cluster
+        .shared::<hosts::HostsLocks>()
+        .stacks
+        .of(&stack.name)
+        .lock_owned()
+        .await;
     let mut observed = observe::volumes(cluster, &stack.name).await?;
     let unowned = step::unowned(spec, stack, &observed);
     if let Some(owner) = user

@@ -14,6 +14,11 @@ use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::observe;
 use crate::service::bridge;
+use crate::stack::locks::Locks;
+
+/// One lock per isolated stack. Starts share it, and a change of the bridge takes it alone.
+#[derive(Default)]
+struct BridgeLocks(Locks<tokio::sync::RwLock<()>>);
 
 /// Creates the stack's bridge unless it exists. It gets the MTU and the DNS settings of the default profile's bridge.
 pub(super) async fn create_bridge(cluster: &Cluster, stack: &str) -> Result<(), Error> {
@@ -61,7 +66,14 @@ pub(crate) async fn lock_for_start(
     spec: &AppSpec,
 ) -> Option<OwnedRwLockReadGuard<()>> {
     let stack = spec.stack.as_ref().filter(|_| spec.is_isolated)?;
-    Some(cluster.reads.stack_bridges.of(stack).read_owned().await)
+    Some(
+        cluster
+            .shared::<BridgeLocks>()
+            .0
+            .of(stack)
+            .read_owned()
+            .await,
+    )
 }
 
 /// Makes the DNS server of the stack's bridge answer for `names`.
@@ -69,7 +81,12 @@ pub(crate) async fn sync_dns(cluster: &Cluster, stack: &str, names: &Names) -> R
     if let Some(network) = bridge::get(cluster, &stack_owner(stack)).await?
         && let Some(change) = dns_change(&network.config, names)
     {
-        let _no_starts = cluster.reads.stack_bridges.of(stack).write_owned().await;
+        let _no_starts = cluster
+            .shared::<BridgeLocks>()
+            .0
+            .of(stack)
+            .write_owned()
+            .await;
         bridge::patch(cluster, &network, &change).await?;
     }
     Ok(())

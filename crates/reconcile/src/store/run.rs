@@ -16,7 +16,6 @@ use crate::store::{self, hold, note};
 
 /// The heartbeat state of this process.
 pub(crate) struct RunState {
-    pub(crate) id: String,
     state: Mutex<State>,
 }
 
@@ -31,7 +30,6 @@ struct State {
 impl Default for RunState {
     fn default() -> Self {
         Self {
-            id: clock::writer(),
             state: Mutex::new(State {
                 run: Run::new(&hold::person(), clock::now()),
                 apps: 0,
@@ -71,7 +69,7 @@ impl RunState {
 
 /// Writes the heartbeat counter until `work` ends. Write errors are ignored: at worst the agent takes over the rollout.
 pub(crate) async fn with_heartbeat<T>(cluster: &Cluster, work: impl Future<Output = T>) -> T {
-    let (running, id) = (&cluster.run, cluster.run.id.as_str());
+    let (running, id) = (cluster.process_wide::<RunState>(), cluster.run_id.as_str());
     let count = async {
         loop {
             sleep(HEARTBEAT_INTERVAL).await;

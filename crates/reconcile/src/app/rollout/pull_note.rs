@@ -47,7 +47,9 @@ impl Rollout<'_> {
 
     fn current_pull(&self) -> Option<PullRecord> {
         let digest = self.spec.image.digest.clone()?;
-        let operation = self.cluster().pulls.permits.operation(&digest)?;
+        let operation = crate::image::Pulls::of(self.cluster())
+            .permits
+            .operation(&digest)?;
         Some(PullRecord { digest, operation })
     }
 

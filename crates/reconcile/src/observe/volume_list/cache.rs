@@ -44,7 +44,7 @@ impl VolumeCache {
 /// Returns all custom volumes and kept root disks. Reads only the volumes that this process has not read within
 /// `max_age`, one after another. Those of an offline member may be older.
 pub(crate) async fn recent(cluster: &Cluster, max_age: Duration) -> Result<Volumes, Error> {
-    let (cache, asked_at) = (&cluster.reads.volumes.cache, Instant::now());
+    let (cache, asked_at) = (&cluster.shared::<super::Shared>().cache, Instant::now());
     let _filling = cache.filling.lock().await;
     let names = names(cluster).await?;
     for key @ (pool, name) in &names.volumes {

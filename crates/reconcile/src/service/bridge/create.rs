@@ -72,7 +72,11 @@ pub async fn create(
     config: &BTreeMap<String, String>,
     members: &[Member],
 ) -> Result<(), Error> {
-    let mut others = cluster.reads.services.unfinished_bridges.lock().await;
+    let mut others = cluster
+        .shared::<crate::service::Shared>()
+        .unfinished_bridges
+        .lock()
+        .await;
     if get(cluster, app).await?.is_some() {
         return Ok(());
     }

@@ -56,7 +56,10 @@ pub(crate) async fn delete(
     let stopped = stop_or_kill(fence, name, grace.into())
         .await?
         .unwrap_or(StepOutput::None);
-    if fence.cluster().reads.root_disks.is_seen()
+    if fence
+        .cluster()
+        .shared::<crate::root_disk::Presence>()
+        .is_seen()
         && Box::pin(root_disk::detach(fence, name)).await?
     {
         return Ok(stopped);

@@ -9,6 +9,7 @@ use futures_util::stream::{self, StreamExt as _};
 
 use super::{Goal, Passes};
 use crate::app::rollout::CONCURRENT_PROBES;
+use crate::app::rollout::reservation::Reservations;
 use crate::context::clock;
 use crate::context::deadline::Deadline;
 use crate::error::{Error, RolloutError};
@@ -27,7 +28,7 @@ impl Passes<'_, '_> {
                 .unwrap_or_default();
             self.update_memory(observation).await?;
             self.check_health(observation).await;
-            let reservations = &cluster.reservations;
+            let reservations = cluster.process_wide::<Reservations>();
             let decision = reservations.decide((&unit, observation), stacks, |reserved| {
                 self.memory.reserved = reserved;
                 rollout::decide(&self.inputs(observation))

@@ -1,6 +1,7 @@
 //! Checks the workspace: each crate's imports, each file's header and length, and that a test or a lint enforces each
 //! documented invariant. Clippy and cargo-deny check the forbidden calls and crates.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -64,6 +65,94 @@ const CRATES: [(&str, &[&str]); 16] = [
     // unnoticed.
     ("acceptance", &["judge"]),
 ];
+
+/// The modules of `reconcile`, floor by floor from the bottom. Each may import only those before it.
+const FLOORS: [&str; 6] = [
+    "error clock cluster context store",
+    "observe admission tombstone devices logs volume image service snapshot",
+    "workload network_lease networking hosts health stack_app joiner preflight rollout",
+    "protection operation",
+    "app stack job trust member",
+    "update reboot shutdown recovery notify status usage uninstall self_test doctor agent",
+];
+
+/// The files of `reconcile` that import a module above them, each with that module. Don't add to them.
+const UPWARD_IMPORTS: [(&str, &str); 11] = [
+    // The acting agent brings its own tools to each change.
+    ("context/acting.rs", "member"),
+    ("context/acting.rs", "network_lease"),
+    ("context/tunnels.rs", "devices"),
+    // The fence reads the records before each write, and the records are written through the fence.
+    ("context/fence.rs", "store"),
+    // A handover waits for the agents, and a snapshot has the forwards.
+    ("service/handover.rs", "snapshot"),
+    // The export of a disk may take as long as a move.
+    ("volume/root_disk/archive.rs", "protection"),
+    // A move, a snapshot and a stop each have to finish other work first.
+    ("protection/returned.rs", "job"),
+    ("protection/upgrade.rs", "operation"),
+    ("rollout/execute/root_disk.rs", "protection"),
+    ("workload.rs", "rollout"),
+    // The revision that another process has left may be a tombstone.
+    ("rollout/resume.rs", "app"),
+];
+
+#[test]
+fn modules_of_reconcile_import_only_what_is_below_them() {
+    let order = Vec::from_iter(FLOORS.iter().flat_map(|floor| floor.split(' ')));
+    let rank = |module: &str| order.iter().position(|one| *one == module);
+    let (mut wrong, mut upward) = (Vec::new(), BTreeSet::new());
+    for path in files(".rs") {
+        let Some(file) = path.strip_prefix("crates/reconcile/src/") else {
+            continue;
+        };
+        let module = file.split(['/', '.']).next().unwrap_or_default();
+        if module != "lib" && rank(module).is_none() {
+            wrong.push(format!("add the module {module} to FLOORS"));
+        }
+        for other in imported_modules(&read(&path)) {
+            if module != "lib" && rank(&other) > rank(module) {
+                upward.insert((file.to_owned(), other));
+            }
+        }
+    }
+    let allowed =
+        BTreeSet::from(UPWARD_IMPORTS.map(|(file, other)| (file.to_owned(), other.to_owned())));
+    for (file, other) in upward.difference(&allowed) {
+        wrong.push(format!("{file} imports {other}"));
+    }
+    for (file, other) in allowed.difference(&upward) {
+        wrong.push(format!(
+            "{file} no longer imports {other}; remove it from UPWARD_IMPORTS"
+        ));
+    }
+    assert_none("FLOORS doesn't allow these imports:", &wrong);
+}
+
+/// Returns the first name after each `crate::` in the product code of a file, or each name in the braces after it.
+fn imported_modules(text: &str) -> Vec<String> {
+    let product = text
+        .split("#[cfg(test)]\nmod tests {")
+        .next()
+        .unwrap_or_default();
+    let lines = product
+        .lines()
+        .filter(|line| !line.trim_start().starts_with("//"));
+    let first_name = |path: &str| {
+        let mut names = path
+            .trim()
+            .split(|letter: char| !letter.is_alphanumeric() && letter != '_');
+        names.next().unwrap_or_default().to_owned()
+    };
+    let mut modules = Vec::new();
+    for rest in String::from_iter(lines).split("crate::").skip(1) {
+        match rest.strip_prefix('{').and_then(|list| list.split_once('}')) {
+            Some((list, _)) => modules.extend(list.split(',').map(first_name)),
+            None => modules.push(first_name(rest)),
+        }
+    }
+    modules
+}
 
 #[test]
 fn crates_import_only_what_is_below_them() {

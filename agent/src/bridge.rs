@@ -11,7 +11,8 @@ use domain_fleet::observation::MemberStatus;
 use domain_fleet::view::RESYNC_INTERVAL;
 use domain_spec::app::agent::BRIDGE_NIC;
 use domain_workloads::service::bridge::{AgentAddress, agent_config, missing_dns};
-use reconcile::agent::{Nic, devices};
+use reconcile::context::nic::Nic;
+use reconcile::devices::agent;
 use reconcile::service::bridge;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
@@ -131,7 +132,7 @@ async fn connect(observed: &Observed, is_broken: bool) -> Result<bool, BoxError>
     let address =
         address.ok_or_else(|| format!("the bridge {} has no IPv4 subnet", bridge.name))?;
     if is_broken || netlink::find(BRIDGE_NIC).is_none() {
-        devices::remove(cluster, own, |name| name == BRIDGE_NIC).await?;
+        agent::remove(cluster, own, |name| name == BRIDGE_NIC).await?;
         // `parent` also works in a project that has networks of its own.
         let nic = [
             ("type", "nic"),
@@ -139,7 +140,7 @@ async fn connect(observed: &Observed, is_broken: bool) -> Result<bool, BoxError>
             ("parent", &bridge.name),
             ("name", BRIDGE_NIC),
         ];
-        devices::add(cluster, own, BRIDGE_NIC, &nic).await?;
+        agent::add(cluster, own, BRIDGE_NIC, &nic).await?;
     }
     netlink::configure(&netlink::up(BRIDGE_NIC)?, address)?;
     tracing::info!(

@@ -14,7 +14,7 @@ use domain_automation::agent::role::Role;
 use domain_automation::agent::{Agent, READ_TIMEOUT, SLOW_READ, UnreliableRead};
 use reconcile::agent;
 use reconcile::cluster::Cluster;
-use reconcile::observe::snapshot::{self, Snapshot};
+use reconcile::snapshot::{self, Snapshot};
 use reconcile::store::lead;
 use tokio::time::{Instant, sleep};
 

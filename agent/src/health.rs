@@ -13,9 +13,10 @@ use domain_fleet::health::{Condition, Conditions, HealthReport, REPORT_KEY, Subj
 use domain_fleet::observation::{Member, Workload};
 use domain_fleet::view::FleetView;
 use domain_spec::service::stable_hash;
-use reconcile::agent::{Nic, set_keys};
+use reconcile::agent::set_keys;
+use reconcile::clock;
 use reconcile::cluster::Cluster;
-use reconcile::context::clock;
+use reconcile::context::nic::Nic;
 use reconcile::health::continuous::{CheckState, Checker};
 use tokio::sync::watch;
 use tokio::task::JoinSet;

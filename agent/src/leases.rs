@@ -15,8 +15,8 @@ use domain_fleet::store::sanlock::LeaseRecord;
 use domain_fleet::view::FleetView;
 use domain_protection::recovery::lease::{self, Suspect};
 use domain_spec::app::agent::SANLOCK_DEVICE;
-use reconcile::agent::devices;
 use reconcile::cluster::Cluster;
+use reconcile::devices::agent;
 use reconcile::recovery;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -128,7 +128,7 @@ async fn check(
             ("listen", &listen),
             ("connect", &connect),
         ];
-        devices::add(cluster, own, SANLOCK_DEVICE, &device).await?;
+        agent::add(cluster, own, SANLOCK_DEVICE, &device).await?;
     }
     let lockspaces = sanlock::lockspaces(Path::new(SOCKET))
         .await

@@ -16,9 +16,9 @@ use domain_spec::app::agent::LOGS_DEVICE;
 use domain_spec::logs::TIMES;
 use domain_spec::value::moment::Moment;
 use domain_workloads::logs::times::{self, Checkpoint};
-use reconcile::agent::devices;
+use reconcile::clock;
 use reconcile::cluster::Cluster;
-use reconcile::context::clock;
+use reconcile::devices::agent;
 use tokio::sync::watch;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::sleep;
@@ -152,7 +152,7 @@ async fn mount(
                 ("shift", "true"),
                 ("required", "false"),
             ];
-            devices::add(cluster, own, LOGS_DEVICE, &disk).await?;
+            agent::add(cluster, own, LOGS_DEVICE, &disk).await?;
             return Ok(true);
         }
     }

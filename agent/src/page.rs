@@ -12,8 +12,8 @@ use domain_fleet::health::HealthReport;
 use domain_fleet::observation::Workload;
 use domain_fleet::view::FleetView;
 use domain_spec::app::agent::STATUS_DEVICE;
-use reconcile::agent::devices;
 use reconcile::cluster::Cluster;
+use reconcile::devices::agent;
 use status::AgentStatus;
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::watch;
@@ -137,7 +137,7 @@ async fn sync_port(
 
 async fn set_port(cluster: &Cluster, own: &Workload, port: Option<u16>) -> Result<(), BoxError> {
     let Some(port) = port else {
-        return Ok(devices::remove(cluster, own, |name| name == STATUS_DEVICE).await?);
+        return Ok(agent::remove(cluster, own, |name| name == STATUS_DEVICE).await?);
     };
     let (listen, connect) = (
         format!("tcp:0.0.0.0:{port}"),
@@ -150,7 +150,7 @@ async fn set_port(cluster: &Cluster, own: &Workload, port: Option<u16>) -> Resul
         ("connect", &connect),
         ("proxy_protocol", "true"),
     ];
-    Ok(devices::add(cluster, own, STATUS_DEVICE, &device).await?)
+    Ok(agent::add(cluster, own, STATUS_DEVICE, &device).await?)
 }
 
 /// Keeps the process running while the page is on.

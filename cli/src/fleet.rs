@@ -47,12 +47,11 @@ use clap::{Args, Subcommand};
 use domain_fleet::store::hold::Hold;
 use domain_fleet::store::{Fleet, Progress};
 use domain_spec::value::duration;
-use reconcile::agent;
 use reconcile::cluster::Cluster;
-use reconcile::context::Context;
-use reconcile::context::clock;
 use reconcile::context::deadline::Deadline;
-use reconcile::store::{self, hold};
+use reconcile::context::{self, Context};
+use reconcile::store::hold;
+use reconcile::{agent, clock, store};
 
 use apps::Apps;
 use connection::Connection;
@@ -258,7 +257,12 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
                 reason,
                 connection,
             } => {
-                let hold = Hold::new(target.app.as_deref(), &hold::person(), clock::now(), time);
+                let hold = Hold::new(
+                    target.app.as_deref(),
+                    &context::person(),
+                    clock::now(),
+                    time,
+                );
                 let hold = reason
                     .iter()
                     .fold(hold, |hold, reason| hold.with_reason(reason));

@@ -8,7 +8,7 @@ use incus::{Fingerprint, KnownCluster};
 use reconcile::cluster::Cluster;
 use reconcile::error::Error;
 use reconcile::member::{self, MembersSnapshot};
-use reconcile::observe::snapshot::{self, Snapshot};
+use reconcile::snapshot::{self, Snapshot};
 use tfplugin::Diagnostic;
 
 use crate::diagnose::{self, UnresponsiveReason};

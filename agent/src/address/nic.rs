@@ -5,8 +5,8 @@ use std::net::Ipv4Addr;
 use domain_fleet::observation::Workload;
 use domain_spec::app::agent::LAN_NIC;
 use pnet_datalink::MacAddr;
-use reconcile::agent::devices;
 use reconcile::cluster::Cluster;
+use reconcile::devices::agent;
 use reconcile::service::lan_interface;
 
 use crate::{BoxError, netlink};
@@ -39,10 +39,10 @@ pub(super) async fn attach(
         ("parent", device),
         ("name", LAN_NIC),
     ];
-    devices::add(cluster, own, LAN_NIC, &nic).await?;
+    agent::add(cluster, own, LAN_NIC, &nic).await?;
     Ok(hwaddr)
 }
 
 pub(super) async fn detach(cluster: &Cluster, own: &Workload) -> Result<(), BoxError> {
-    Ok(devices::remove(cluster, own, |name| name == LAN_NIC).await?)
+    Ok(agent::remove(cluster, own, |name| name == LAN_NIC).await?)
 }

@@ -11,7 +11,7 @@ use domain_fleet::observation::network::Network;
 use domain_fleet::view::RESYNC_INTERVAL;
 use reconcile::cluster::Cluster;
 use reconcile::error::Error;
-use reconcile::observe::snapshot::Snapshot;
+use reconcile::snapshot::Snapshot;
 use tokio::time::Instant;
 
 #[derive(Clone)]

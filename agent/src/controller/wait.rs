@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use domain_automation::agent::delays::Pause;
 use domain_automation::agent::schedule::TaskKey;
-use reconcile::context::clock;
+use reconcile::clock;
 use tokio::time::{Instant, sleep_until};
 
 use super::{Controller, DEBOUNCE};

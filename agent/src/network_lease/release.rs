@@ -7,7 +7,7 @@ use domain_fleet::store::history::{Author, Event, EventKind};
 use domain_fleet::unit::Unit;
 use domain_protection::network_lease::release::{Reply, Request};
 use incus::certificate_store::TrustedCertificate;
-use reconcile::context::clock;
+use reconcile::clock;
 
 use super::{Datagram, LeaseHost};
 

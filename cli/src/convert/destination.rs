@@ -13,9 +13,9 @@ use domain_spec::app::declared::{Declared, DeclaredImage};
 use domain_spec::image::ImageConfig;
 use domain_spec::value::given::Given;
 use futures_util::{StreamExt as _, stream};
-use reconcile::app::preflight::known_facts;
 use reconcile::cluster::Cluster;
 use reconcile::image;
+use reconcile::observe::facts::known;
 use tokio::time::{sleep, timeout};
 
 use crate::output::plain;

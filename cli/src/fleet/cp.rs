@@ -14,7 +14,7 @@ use std::path::Path;
 
 use clap::Args;
 use domain_spec::app::AppSpec;
-use reconcile::observe::snapshot;
+use reconcile::snapshot;
 
 use super::connection::Connection;
 use super::exec::parse_user;

@@ -11,10 +11,10 @@ use domain_fleet::unit::Unit;
 use domain_protection::catalog::Catalog;
 use domain_spec::value::moment::Moment;
 use reconcile::cluster::Cluster;
-use reconcile::context::{Context, clock};
+use reconcile::context::Context;
 use reconcile::error::Error;
-use reconcile::protection::{backup, catalog, restore};
-use reconcile::{moves, store};
+use reconcile::protection::{backup, catalog, moves, restore};
+use reconcile::{clock, store};
 use serde_json::json;
 
 use super::connection::Connection;

@@ -13,7 +13,7 @@ use domain_devices::report;
 use domain_fleet::report::Report;
 use domain_spec::value::{duration, name};
 use nats::Error;
-use reconcile::context::clock;
+use reconcile::clock;
 
 use super::status::{NOT_AS_DECLARED, format};
 use super::{Result, nats_server};

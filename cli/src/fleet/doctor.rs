@@ -9,7 +9,7 @@ use std::time::Duration;
 use clap::Args;
 use domain_automation::self_test::specs::DEFAULT_IMAGE;
 use domain_fleet::report::{Finding, Report};
-use reconcile::context::clock;
+use reconcile::clock;
 use serde_json::{Value, json};
 use tokio::process::Command;
 use tokio::time::timeout;

@@ -5,8 +5,8 @@ use domain_automation::maintenance::{MemberWork, left_by_evacuation};
 use domain_fleet::member::State;
 use domain_protection::moves::home;
 use reconcile::member::evacuation;
-use reconcile::moves::TIMEOUT;
-use reconcile::observe::snapshot;
+use reconcile::protection::moves::TIMEOUT;
+use reconcile::snapshot;
 
 use super::connection::Connection;
 use super::moves::describe_problem;

@@ -9,7 +9,7 @@ use clap::Args;
 
 use incus::exec::{Control, Streams, exec_attached};
 use incus::instance::Command;
-use reconcile::observe::snapshot;
+use reconcile::snapshot;
 use tokio::sync::mpsc::{self, Sender};
 
 use super::Result;

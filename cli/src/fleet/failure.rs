@@ -8,8 +8,8 @@ use domain_fleet::root_disk;
 use domain_protection::recovery::{Fate, Outlook};
 use reconcile::context::Context;
 use reconcile::context::deadline::Deadline;
-use reconcile::observe::snapshot::{self, Snapshot};
 use reconcile::recovery;
+use reconcile::snapshot::{self, Snapshot};
 use reconcile::usage::Meter;
 use serde_json::json;
 

@@ -13,7 +13,7 @@ use bytes::Bytes;
 use clap::Args;
 use domain_fleet::data::point::{Point, PointKind};
 use domain_protection::files::{Mount, locate, mounts};
-use reconcile::context::clock;
+use reconcile::clock;
 use reconcile::protection::{catalog, files};
 use serde_json::json;
 use tokio::sync::mpsc::Sender;

@@ -3,8 +3,7 @@
 use clap::Args;
 use domain_fleet::store::history::Event;
 use domain_spec::value::moment::Moment;
-use reconcile::context::clock;
-use reconcile::store;
+use reconcile::{clock, store};
 use serde_json::json;
 
 use super::connection::Connection;

@@ -16,8 +16,7 @@ use domain_spec::value::duration;
 use domain_spec::value::moment::Moment;
 use jiff::tz::TimeZone;
 use reconcile::cluster::Cluster;
-use reconcile::context::clock;
-use reconcile::observe::snapshot;
+use reconcile::{clock, snapshot};
 
 use super::connection::Connection;
 use super::replica::Selection;

@@ -12,7 +12,7 @@ use domain_protection::moves::{Plan, Request};
 use domain_spec::value::issue::Issue;
 use reconcile::cluster::Cluster;
 use reconcile::error::Error;
-use reconcile::moves;
+use reconcile::protection::moves;
 use serde_json::json;
 
 use super::connection::Connection;

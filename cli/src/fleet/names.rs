@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::{Args as _, Command, FromArgMatches as _};
 use domain_fleet::store::Progress;
-use reconcile::observe::snapshot;
+use reconcile::snapshot;
 
 use super::connection::Connection;
 use crate::arguments::CONNECTION;

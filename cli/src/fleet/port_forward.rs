@@ -10,7 +10,7 @@ use clap::Args;
 use futures_util::future::try_join_all;
 use incus::{UpgradedStream, port_forward};
 use reconcile::cluster::Cluster;
-use reconcile::observe::snapshot;
+use reconcile::snapshot;
 use tokio::net::TcpListener;
 use tokio::sync::Mutex;
 

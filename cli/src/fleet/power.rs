@@ -9,11 +9,12 @@ use domain_fleet::unit::Unit;
 use domain_spec::value::duration;
 use domain_workloads::power::Action;
 use domain_workloads::rollout::grace::grace_period;
-use reconcile::app::power::{self, first_stop};
+use reconcile::app::power;
+use reconcile::app::power::first_stop;
 use reconcile::cluster::Cluster;
 use reconcile::error::Error;
-use reconcile::moves::TIMEOUT;
-use reconcile::observe::snapshot::{self, Snapshot};
+use reconcile::protection::moves::TIMEOUT;
+use reconcile::snapshot::{self, Snapshot};
 
 use super::connection::Connection;
 use super::steps::Steps;

@@ -9,7 +9,7 @@ use clap::Args;
 use domain_automation::agent::report;
 use domain_automation::usage::{AppUsage, Usage, cpu_percent, size};
 use jiff::Timestamp;
-use reconcile::observe::snapshot;
+use reconcile::snapshot;
 use reconcile::usage::Meter;
 use serde::Serialize;
 use status::FleetStatus;

@@ -4,8 +4,7 @@ use core::time::Duration;
 
 use clap::Args;
 use domain_automation::maintenance::{MemberWork, only_on};
-use reconcile::observe::snapshot;
-use reconcile::reboot;
+use reconcile::{reboot, snapshot};
 use serde_json::json;
 
 use super::connection::Connection;

@@ -9,7 +9,7 @@ use incus::os;
 use jiff::Timestamp;
 use media::Recipient;
 use reconcile::cluster::Cluster;
-use reconcile::observe::snapshot::{self, Snapshot};
+use reconcile::snapshot::{self, Snapshot};
 use serde_json::json;
 use tempfile::NamedTempFile;
 

@@ -9,7 +9,7 @@ use domain_fleet::store::AppRecord;
 use domain_protection::snapshot::FREEZE_TIMEOUT;
 use incus::instance::{self, Instance};
 use reconcile::cluster::Cluster;
-use reconcile::observe::snapshot::Snapshot;
+use reconcile::snapshot::Snapshot;
 
 use super::{Result, check_known};
 

@@ -3,7 +3,7 @@
 use clap::Args;
 use domain_protection::rescue::{Request, Rescue};
 use reconcile::cluster::Cluster;
-use reconcile::moves::TIMEOUT;
+use reconcile::protection::moves::TIMEOUT;
 use reconcile::protection::rescue;
 
 use super::connection::Connection;

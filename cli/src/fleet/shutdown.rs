@@ -7,8 +7,7 @@ use domain_automation::shutdown::Plan;
 use reconcile::cluster::Cluster;
 use reconcile::context::Context;
 use reconcile::context::deadline::Deadline;
-use reconcile::observe::snapshot;
-use reconcile::shutdown;
+use reconcile::{shutdown, snapshot};
 
 use super::connection::Connection;
 use super::steps::Steps;

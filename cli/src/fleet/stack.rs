@@ -6,9 +6,9 @@ use domain_fleet::store::Fleet;
 use domain_fleet::store::hold::Hold;
 use domain_workloads::stack::{apps, step};
 use reconcile::cluster::Cluster;
-use reconcile::context::clock;
-use reconcile::observe::snapshot::Snapshot;
-use reconcile::store::{self, hold};
+use reconcile::snapshot::Snapshot;
+use reconcile::store::hold;
+use reconcile::{clock, store};
 
 use super::Result;
 

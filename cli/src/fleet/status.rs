@@ -18,7 +18,8 @@ use domain_fleet::unit::Unit;
 use domain_spec::value::duration;
 use domain_spec::value::moment::Moment;
 use reconcile::cluster::Cluster;
-use reconcile::observe::snapshot::{self, Snapshot};
+use reconcile::snapshot::Snapshot;
+use reconcile::status;
 use reconcile::usage::Meter;
 use status::FleetStatus;
 
@@ -78,7 +79,7 @@ pub(super) async fn run(args: Status) -> Result<ExitCode> {
         watch::run(&cluster, &args.scope, args.json, args.interval).await?;
         return Ok(ExitCode::SUCCESS);
     }
-    let look = snapshot::read_for_status(&cluster).await.map_err(explain)?;
+    let look = status::read(&cluster).await.map_err(explain)?;
     let mut reading = args.scope.select(&cluster, &look).await?;
     let usage = reading.add_forecasts(&cluster, &look, &args.scope).await;
     let mut parts = vec![if args.json {

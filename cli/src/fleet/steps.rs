@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use domain_fleet::moves::Phase;
 use indicatif::ProgressBar;
-use reconcile::moves::Activity;
+use reconcile::protection::moves::Activity;
 
 use super::text;
 use crate::{output, progress};

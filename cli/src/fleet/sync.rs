@@ -19,7 +19,7 @@ use domain_fleet::store::sync::SyncRecord;
 use domain_spec::value::name;
 use domain_spec::value::url::redact_logins;
 use reconcile::cluster::Cluster;
-use reconcile::store::{self, hold};
+use reconcile::{context, store};
 use tokio::time::sleep;
 
 use super::Result;
@@ -108,7 +108,7 @@ pub(super) async fn run(args: SyncArgs) -> Result<ExitCode> {
     let settings = SyncRecord {
         source: source.url.clone(),
         branch: args.branch.clone(),
-        by: hold::person(),
+        by: context::person(),
         interval_seconds: (!args.once).then_some(args.interval.as_secs()),
         ..SyncRecord::default()
     };

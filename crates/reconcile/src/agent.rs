@@ -1,75 +1,37 @@
 //! Executes the tasks that `domain_automation::agent` has chosen, and writes the agent's own state to the cluster.
 
-pub mod devices;
 pub mod firewall;
-mod nic;
 mod restart;
 mod start;
-mod tunnels;
 
 use core::time::Duration;
 use std::sync::Arc;
 
 use domain_automation::agent::order::Task;
-use domain_automation::agent::outcomes::Outcomes;
 use domain_automation::agent::schedule::Action;
 use domain_fleet::observation::Workload;
 use domain_fleet::store::Progress;
 use domain_fleet::store::rollout_record::RolloutRecord;
 use domain_spec::app::agent::{VERSION, VERSION_KEY};
 use domain_spec::app::key;
-use domain_workloads::rollout::policy::{Limits, Scope};
+use domain_workloads::rollout::policy::Scope;
 use incus::instance;
-use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use crate::app::resume_within;
-use crate::app::rollout::{self, Rollout};
 use crate::cluster::Cluster;
+use crate::context::acting::Acting;
 use crate::context::deadline::Deadline;
-use crate::context::{Actor, Context, clock};
+use crate::context::{Actor, Context};
 use crate::error::{Error, StoreError};
-use crate::hosts;
-use crate::member::Changes;
+use crate::member::{self, Changes};
+use crate::protection::moves;
+use crate::rollout::resume::resume_within;
+use crate::rollout::{self, Rollout};
 use crate::store::{AppRecord, note};
-use crate::{member, moves, protection, reboot, update};
-
-pub use nic::Nic;
-pub use tunnels::Tunnels;
+use crate::{clock, hosts, protection, reboot, update};
 
 /// The timeout of one attempt at a task, to which the app's `healthy_deadline` is added. A timed-out task is retried.
 const ATTEMPT_TIME: Duration = Duration::from_secs(30 * 60);
-
-/// The state that the leading agent needs while it works on one app.
-#[derive(Debug, Clone)]
-pub struct Acting {
-    /// The `N` of this agent's profile `lead.r<N>`. The agent stops writing once another agent creates a higher `N`.
-    pub lead: u64,
-    /// The agent's own workload.
-    pub own: Workload,
-    /// The limits that the agent's latest pass has set for the app.
-    pub limits: watch::Receiver<Limits>,
-    /// The NIC through which the agent's health checks reach workloads.
-    pub nic: Arc<Nic>,
-    /// The proxy devices that the health checks of a rollout use where the NIC doesn't work.
-    pub tunnels: Arc<Tunnels>,
-    /// Lets one machine join at a time.
-    pub member_changes: Arc<Changes>,
-    /// Asks the voters of a network lease.
-    pub polls: crate::network_lease::Polls,
-    pub outcomes: watch::Sender<Outcomes>,
-}
-
-impl Context {
-    /// Counts a recovery for the metrics, if the caller is an agent.
-    pub(crate) fn count_recovery(&self, has_succeeded: bool) {
-        if let Some(agent) = self.agent() {
-            agent
-                .outcomes
-                .send_modify(|all| all.recoveries.count(has_succeeded));
-        }
-    }
-}
 
 /// Runs one task of the agent. The result says when to run the task again. `backoff` is the delay after a failure.
 pub async fn run_task(
@@ -197,7 +159,10 @@ async fn execute(
             format!("private network {network}"),
         ),
         Task::CheckNetwork(network) => (
-            Box::pin(crate::private_network::probe::check(context, &network)).await,
+            Box::pin(crate::networking::private_network::probe::check(
+                context, &network,
+            ))
+            .await,
             format!("checking the private network {network}"),
         ),
         Task::SyncHosts { stack } => (

@@ -2,34 +2,22 @@
 //!
 //! ```text
 //! apply    publish a revision, roll it out (or wait for the agent that took over), mark it as applied
-//! resume   continue a revision that another process has published
 //! destroy  publish a tombstone, delete the workloads, delete the records
 //! ```
 //!
 //! Each call may be interrupted at any request. The next call continues from the state in the fleet project.
 
-mod adoption;
 pub(crate) mod agents;
 pub mod arrival;
-mod destroy;
-pub mod edited_files;
+pub(crate) mod destroy;
 mod follow;
-pub(crate) mod hardware;
 mod moves;
 pub mod power;
-pub mod preflight;
 mod publish;
-mod resume;
-pub mod rollout;
-pub(crate) mod volume;
+mod removal;
 
-use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
-
-use domain_fleet::observation::Observation;
 use domain_fleet::store::Progress;
-use domain_fleet::store::entry::{Applied, Entry, Kind, RevisionName};
-use domain_protection::lost::OnLoss;
+use domain_fleet::store::entry::Entry;
 use domain_spec::agent::AgentSettings;
 use domain_spec::app::AppSpec;
 use domain_spec::app::secret::{SecretMap, Secrets};
@@ -37,20 +25,18 @@ use domain_workloads::rollout::policy::Scope;
 use futures_util::future::BoxFuture;
 use serde_json::Value as Json;
 
-use crate::app::rollout::{Converged, Rollout};
 use crate::cluster::Cluster;
-use crate::context::retry::retry_transient;
-use crate::context::{Context, clock};
+use crate::context::Context;
 use crate::error::{Error, StoreError};
-use crate::networking::shared;
+use crate::networking::private_network;
+use crate::rollout::revision::{App, converge, finish};
 use crate::store::{self, AppRecord, hold, run};
-use crate::{observe, private_network, stack};
+use crate::{clock, observe};
 
 pub use destroy::{Destroy, Destroyed, destroy};
 use follow::follow;
 use publish::Purpose;
-pub use resume::resume;
-pub(crate) use resume::{resume_with_known_facts, resume_within};
+pub use removal::Removed;
 
 /// The input of [`apply`].
 #[derive(Debug, Clone)]
@@ -73,19 +59,6 @@ pub struct ApplyRequest {
     pub waits: bool,
     /// The settings of an agent app.
     pub agent_settings: AgentSettings,
-}
-
-/// An app's stored record and its observed state.
-#[derive(Debug, Clone, Default)]
-pub struct App {
-    pub record: AppRecord,
-    pub observation: Observation,
-    /// The addresses of each workload, by instance name.
-    pub addresses: BTreeMap<String, Vec<String>>,
-    /// The lasting address of an exclusive app on each private network.
-    pub private_addresses: BTreeMap<String, Ipv4Addr>,
-    /// Whether the agent skipped a replica in this rollout, because the agent's policy forbids changing that replica.
-    pub is_partial: bool,
 }
 
 /// The error of a failed apply.
@@ -166,78 +139,6 @@ fn apply_for(
             }),
         }
     })
-}
-
-/// A published revision of an app, with everything that its rollout needs.
-struct Published {
-    spec: AppSpec,
-    secrets: Secrets,
-    record: AppRecord,
-    on_loss: OnLoss,
-}
-
-/// Rolls out a published revision.
-async fn converge(context: &Context, published: &Published, scope: Scope) -> Result<App, Error> {
-    let cluster = &context.cluster;
-    let mut spec = published.spec.clone();
-    if published.record.progress() == Progress::Done || scope == Scope::Repairs {
-        // Nothing is left to adopt, because an earlier, successful rollout has adopted the imported instances.
-        spec.adopts.clear();
-    }
-    let stack =
-        retry_transient(|| stack::app::of_rollout(cluster, &spec, &published.record.work)).await?;
-    if let Some(stack) = &stack {
-        spec = spec.placed_in(stack);
-    }
-    let rollout = Rollout {
-        stack,
-        secrets: published.secrets.clone(),
-        scope,
-        on_loss: published.on_loss,
-        ..Rollout::new(context, &spec, &published.record)
-    };
-    let result = Box::pin(rollout.converge()).await;
-    // A rollback has stopped the clients too.
-    let resumed = shared::resume_clients(context, &spec.name).await;
-    let Converged {
-        observation,
-        addresses,
-        work,
-        work_revision,
-        is_partial,
-    } = result?;
-    resumed?;
-    Ok(App {
-        record: AppRecord {
-            work,
-            work_revision,
-            ..published.record.clone()
-        },
-        observation,
-        addresses,
-        private_addresses: BTreeMap::new(),
-        is_partial,
-    })
-}
-
-/// Marks a revision as applied. If `is_apply`, also sets the `created` time, which records that an OpenTofu state
-/// contains the app. A resumed rollout passes `false`, because it writes no OpenTofu state.
-async fn finish(cluster: &Cluster, mut app: App, is_apply: bool) -> Result<App, Error> {
-    if let Some(entry) = &mut app.record.entry
-        && let (Some(spec), Some(resume_info)) = (&entry.spec, &entry.resume_info)
-    {
-        let name = RevisionName {
-            kind: Kind::App,
-            name: spec.name.clone(),
-            revision: entry.revision,
-        };
-        let applied = Applied::new(entry.revision, resume_info.declaration.clone());
-        let created = entry.created.or_else(|| is_apply.then(clock::now));
-        // The rollout has succeeded, so a transient error here must not fail the apply.
-        retry_transient(|| store::finish(cluster, &name, Some(&applied), created)).await?;
-        (entry.created, entry.applied) = (created, Some(applied));
-    }
-    Ok(app)
 }
 
 /// Reads an app whose apply has failed after publishing `entry`. Omits the parts that can't be read.

@@ -1,9 +1,11 @@
 //! The connection to a cluster: the client, and the projects and pools to use.
 
 pub(crate) mod event_waiter;
+pub(crate) mod locks;
 pub(crate) mod single_flight;
 mod state;
 
+use incus::Request;
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -17,7 +19,7 @@ use incus::server::{self, Server};
 use incus::{Client, Fingerprint, storage};
 use tokio::sync::{Mutex, Semaphore};
 
-use crate::context::clock;
+use crate::clock;
 use crate::error::Error;
 use state::State;
 
@@ -246,6 +248,15 @@ impl Cluster {
             }
         }
         Ok(server)
+    }
+}
+
+/// Targets a request at `member`, unless that is empty.
+pub(crate) fn on<T>(request: Request<T>, member: &str) -> Request<T> {
+    if member.is_empty() {
+        request
+    } else {
+        request.target(member)
     }
 }
 

@@ -1,14 +1,17 @@
 //! The context of a change: the cluster, who makes the change, and the deadline.
 
-pub mod clock;
+pub mod acting;
 pub mod deadline;
+pub(crate) mod dialer;
 pub(crate) mod fence;
 pub(crate) mod journal;
+pub mod nic;
 pub mod retry;
+pub mod tunnels;
 
-use crate::agent::Acting;
 use crate::cluster::Cluster;
-use crate::health::dialer::Dialer;
+use crate::context::acting::Acting;
+use crate::context::dialer::Dialer;
 use deadline::Deadline;
 use domain_fleet::store::history::Author;
 use domain_workloads::guest::Expectations;
@@ -62,7 +65,7 @@ impl Context {
     pub fn author(&self) -> Author {
         let name = self
             .agent()
-            .map_or_else(crate::store::hold::person, |agent| agent.own.name.clone());
+            .map_or_else(crate::context::person, |agent| agent.own.name.clone());
         Author {
             name,
             at: clock::unique(),
@@ -72,5 +75,17 @@ impl Context {
     pub(crate) fn dialer(&self) -> Dialer<'_> {
         self.agent()
             .map_or(Dialer::Direct, |agent| Dialer::Agent(&self.cluster, agent))
+    }
+}
+
+/// Returns the current user as `user@host`.
+pub fn person() -> String {
+    let first = |names: &[&str]| names.iter().find_map(|name| std::env::var(name).ok());
+    let user =
+        first(&["SUDO_USER", "USER", "USERNAME", "LOGNAME"]).unwrap_or_else(|| "user".to_owned());
+    let host = std::fs::read_to_string("/proc/sys/kernel/hostname").ok();
+    match host.or_else(|| first(&["COMPUTERNAME", "HOSTNAME"])) {
+        Some(host) => format!("{user}@{}", host.trim()),
+        None => user,
     }
 }

@@ -1,5 +1,7 @@
 //! Builds the requests that add and remove single devices of an instance.
 
+pub mod agent;
+
 use std::collections::BTreeMap;
 
 use incus::Request;

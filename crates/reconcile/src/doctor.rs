@@ -21,23 +21,23 @@ use incus::storage::copy::pool_space;
 use incus::{os, server};
 use tokio::time::timeout;
 
-use crate::app::preflight;
 use crate::cluster::Cluster;
-use crate::context::clock;
 use crate::error::Error;
-use crate::observe::snapshot::{self, Snapshot};
-use crate::{private_network, reboot, self_test, service, store};
+use crate::networking::private_network;
+use crate::observe::facts;
+use crate::snapshot::Snapshot;
+use crate::{clock, reboot, self_test, service, status, store};
 
 /// A request to a member that is off hangs until Incus lists the member as offline.
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(20);
 const APPS_AT_A_TIME: usize = 64;
 
 pub async fn report(cluster: &Cluster, tofu_version: Option<String>) -> Result<Report, Error> {
-    let mut snapshot = snapshot::read_for_status(cluster).await?;
+    let mut snapshot = status::read(cluster).await?;
     if snapshot.fleet.agent().is_some() {
         Box::pin(private_network::probe::refresh(cluster, &mut snapshot)).await;
     }
-    let facts = preflight::facts(cluster).await?;
+    let facts = facts::read(cluster).await?;
     let status = report::complete(
         &snapshot.view(&cluster.project),
         &snapshot.volume_findings(&cluster.project),

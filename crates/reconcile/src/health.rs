@@ -2,7 +2,6 @@
 //! to check.
 
 pub mod continuous;
-pub(crate) mod dialer;
 pub(crate) mod exec;
 pub mod guest;
 mod heartbeat;
@@ -21,9 +20,9 @@ use domain_spec::app::{AppSpec, CHECK_TIMEOUT, Check};
 use domain_spec::value::moment::Moment;
 use incus::instance::{self, InstanceState};
 
+use crate::clock;
 use crate::cluster::Cluster;
-use crate::context::clock;
-use dialer::Dialer;
+use crate::context::dialer::Dialer;
 
 /// Longest part of a command's output, or of a web server's error, that a failure quotes.
 const LONGEST_QUOTE: usize = 500;

@@ -15,14 +15,15 @@ use futures_util::stream::{self, StreamExt as _};
 use incus::file::{self, Content, File, Owner};
 use tokio::time::{Instant, sleep};
 
+use crate::clock;
 use crate::cluster::Cluster;
+use crate::cluster::locks::Locks;
+use crate::context::Context;
 use crate::context::fence::Fence;
-use crate::context::{Context, clock};
 use crate::error::{Error, RolloutError};
-use crate::observe::snapshot::{Snapshot, read_basic};
+use crate::networking::isolation;
 use crate::service::bridge;
-use crate::stack::isolation;
-use crate::stack::locks::Locks;
+use crate::snapshot::{Snapshot, read_basic};
 use crate::store::{self, Fleet};
 
 /// The maximum number of attempts to update the hosts files, in case another program keeps changing them.

@@ -23,12 +23,12 @@ use domain_fleet::job::step;
 use domain_fleet::store::entry::Kind;
 use domain_spec::value::issue::Issue;
 
-use crate::app::rollout::execute;
+use crate::context::Context;
 use crate::context::fence::Fence;
-use crate::context::{Context, clock};
 use crate::error::Error;
-use crate::observe::snapshot;
-use crate::store::{self, run::with_heartbeat, series};
+use crate::store::run::with_heartbeat;
+use crate::store::series;
+use crate::{clock, snapshot, store, workload};
 
 pub use apply::{ApplyError, ApplyRequest, apply};
 pub use destroy::{Destroyed, destroy};
@@ -128,7 +128,7 @@ pub(crate) async fn delete_leftovers(context: &Context) -> Result<(), Error> {
     let snapshot = snapshot::read_basic(&context.cluster).await?;
     let view = snapshot.view(&context.cluster.project);
     for name in view.jobs.keys().flat_map(|job| step::leftovers(&view, job)) {
-        execute::delete_and_verify(&Fence::new(context), name).await?;
+        workload::delete_and_verify(&Fence::new(context), name).await?;
     }
     Ok(())
 }

@@ -1,40 +1,47 @@
 //! The reconcile loops that the provider and the agent share: observe the cluster, let `domain` decide, record the
 //! decision in the fleet project, and execute it. Start reading at [`app::apply`].
 //!
+//! The modules form floors, which `docs/contributing/architecture.md` draws.
 //! Decisions belong in `domain`, OpenTofu code in `provider`, and wire formats in `incus`.
 
+mod admission;
 pub mod agent;
 pub mod app;
+pub mod clock;
 pub mod cluster;
 pub mod context;
-mod devices;
+pub mod devices;
 pub mod doctor;
 pub mod error;
 pub mod health;
 mod hosts;
 pub mod image;
 pub mod job;
+mod joiner;
 pub mod logs;
 pub mod member;
-pub mod moves;
 pub mod network_lease;
 pub mod networking;
 pub mod notify;
 pub mod observe;
 mod operation;
-pub mod private_network;
+mod preflight;
 pub mod protection;
 pub mod reboot;
 pub mod recovery;
-mod root_disk;
+pub mod rollout;
 pub mod self_test;
 pub mod service;
 pub mod shutdown;
+pub mod snapshot;
 pub mod stack;
+mod stack_app;
+pub mod status;
 pub mod store;
+pub mod tombstone;
 pub mod trust;
 pub mod uninstall;
 pub mod update;
 pub mod usage;
-mod volume_copy;
-mod volume_space;
+mod volume;
+mod workload;

@@ -1,6 +1,5 @@
 //! Reads kept logs through Incus.
 
-pub(crate) mod failed;
 pub(crate) mod lxc;
 mod reader;
 
@@ -16,9 +15,8 @@ use domain_workloads::logs::{crash, parse};
 use incus::instance;
 use incus::log::{self, Part, Range};
 
-use crate::app::rollout::execute::tail;
+use crate::clock;
 use crate::cluster::Cluster;
-use crate::context::clock;
 use crate::error::Error;
 use crate::store::AppRecord;
 
@@ -190,4 +188,20 @@ async fn read(
         Err(error) if error.is_not_found() => Ok(None),
         part => Ok(Some(part?)),
     }
+}
+
+/// The number of bytes kept from the end of a workload's output.
+const LONGEST_OUTPUT: usize = 2000;
+
+/// Returns about the last `LONGEST_OUTPUT` bytes of `output`, starting at a line boundary where possible.
+pub(crate) fn tail(output: &str) -> String {
+    let output = domain_spec::value::output::printable(output);
+    let output = output.trim();
+    let mut start = output.ceil_char_boundary(output.len().saturating_sub(LONGEST_OUTPUT));
+    if start > 0
+        && let Some(line_end) = output[start..].find('\n')
+    {
+        start += line_end + 1;
+    }
+    output[start..].to_owned()
 }

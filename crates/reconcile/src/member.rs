@@ -9,7 +9,6 @@ mod entry;
 pub mod evacuation;
 mod execute;
 mod join;
-pub(crate) mod joiner;
 mod observe;
 mod os;
 pub mod pass;
@@ -36,7 +35,8 @@ use serde_json::Value as Json;
 use crate::app::arrival::SkippedApp;
 use crate::context::Context;
 use crate::error::{Error, StepError, StoreError};
-use crate::{private_network, store};
+use crate::networking::private_network;
+use crate::store;
 
 pub use attempts::Attempts;
 pub use entry::{Publication, Tombstone};

@@ -1,7 +1,8 @@
 //! Reads and prepares what the cards of a workload need. `domain_workloads::networking` makes the decisions.
 
 pub mod hooks;
-pub(crate) mod shared;
+pub(crate) mod isolation;
+pub mod private_network;
 pub mod uplink;
 
 use domain_fleet::facts::Facts;
@@ -16,11 +17,11 @@ use incus::instance::{self, Instance};
 use tokio::sync::Mutex;
 
 use crate::cluster::Cluster;
+use crate::cluster::locks::Locks;
 use crate::context::fence::Fence;
 use crate::error::Error;
 use crate::observe::{self, Listing};
-use crate::stack::locks::Locks;
-use crate::{private_network, store};
+use crate::store;
 
 /// Incus changes the volatile keys of a workload that has just started, and the agent adds its hook.
 const ATTEMPTS: usize = 5;

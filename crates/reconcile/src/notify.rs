@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 use crate::cluster::Cluster;
 use crate::error::{Error, describe};
-use crate::observe::snapshot;
+use crate::snapshot;
 use crate::store::note;
 
 /// Longer than the time limit of a request to the receiver.

@@ -2,14 +2,16 @@
 //! `recursion=2` would query the state of every running instance.
 
 pub mod available;
+pub mod facts;
 mod instances;
 mod members;
 pub(crate) mod networks;
-pub mod snapshot;
+pub(crate) mod root_disks;
 pub mod stored;
 pub(crate) mod volume_list;
-pub mod waits;
 
+use domain_fleet::volume_config::{GID, MODE, UID};
+use domain_spec::app::{Mode, Owner};
 pub(crate) use instances::instances_named;
 pub(crate) use members::{apis, members};
 
@@ -84,14 +86,14 @@ pub fn list(cluster: &Cluster) -> BoxFuture<'_, Result<Arc<Listing>, Error>> {
             let (began, ((mut seen, nics, devices), mut machines)) = loop {
                 let (began, (first, answered)) = (Instant::now(), oneshot::channel());
                 let machines = async {
-                    let machines = members::machines(cluster).await?;
+                    let machines = crate::observe::members::members::machines(cluster).await?;
                     let _ = first.send(machines.outages.clone());
                     Ok(machines)
                 };
                 tokio::select! {
                     biased;
                     lists = try_join(instances(cluster), machines) => break (began, lists?),
-                    () = members::until_next_outage(cluster, answered) => {}
+                    () = crate::observe::members::members::until_next_outage(cluster, answered) => {}
                 }
             };
             if !machines.members.is_empty() && moves::may_be_moving(&seen) {
@@ -144,12 +146,8 @@ impl Listing {
             .workloads
             .iter()
             .filter(|one| one.status == observation::Status::Stopped);
-        let starts = stopped.filter_map(|one| {
-            Some((
-                one.name.clone(),
-                crate::context::clock::parse(&one.started_at)?,
-            ))
-        });
+        let starts = stopped
+            .filter_map(|one| Some((one.name.clone(), crate::clock::parse(&one.started_at)?)));
         observation.last_starts = starts.collect();
         observation.health = Conditions::of(&observation.workloads, &self.reports);
         observation.standalone.clone_from(&self.standalone);
@@ -305,7 +303,7 @@ pub(crate) fn app_volume(pool: &str, volume: volume::Volume) -> Option<(String, 
     let seen = ObservedVolume {
         place,
         size: key("size").and_then(|text| size::parse_size(text)),
-        owner: crate::app::volume::last_owner_and_mode(&volume.config).0,
+        owner: crate::observe::last_owner_and_mode(&volume.config).0,
         is_new: key(key::NEW).is_some_and(|text| !text.is_empty()),
         is_detached: volume.used_by.is_empty(),
         instance: volume.config.get(carrier::INSTANCE).cloned(),
@@ -315,6 +313,15 @@ pub(crate) fn app_volume(pool: &str, volume: volume::Volume) -> Option<(String, 
         name: volume.name,
     };
     Some((app, seen))
+}
+
+/// Reads the owner and mode that we last set from a volume's `initial.*` config keys.
+pub(crate) fn last_owner_and_mode(
+    config: &BTreeMap<String, String>,
+) -> (Option<Owner>, Option<Mode>) {
+    let ids = config.get(UID).zip(config.get(GID));
+    let owner = ids.and_then(|(uid, gid)| format!("{uid}:{gid}").parse().ok());
+    (owner, config.get(MODE).and_then(|mode| mode.parse().ok()))
 }
 
 #[cfg(test)]

@@ -7,10 +7,11 @@ use domain_fleet::operation::{self, Admission, Kind, Target};
 use domain_fleet::unit::Unit;
 use tokio::time::sleep;
 
+use crate::clock;
+use crate::context::Context;
 use crate::context::retry::retry_transient;
-use crate::context::{Context, clock};
 use crate::error::{Error, StoreError};
-use crate::moves;
+use crate::protection::moves;
 use crate::store::{self, Fleet, run};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);

@@ -13,12 +13,13 @@ pub mod files;
 pub mod freeze;
 pub mod import;
 pub(crate) mod lifecycle;
+pub mod moves;
 pub(crate) mod record;
 pub mod rescue;
 mod restic;
 pub mod restore;
 pub mod restore_test;
-pub(crate) mod retire;
+pub(crate) mod returned;
 mod scratch;
 pub(crate) mod snapshot;
 pub(crate) mod standby;
@@ -48,7 +49,7 @@ pub fn run<'a>(
         )
         .boxed(),
         Duty::Thaw(expired) => freeze::take_over(context, unit, expired).boxed(),
-        Duty::Retire => retire::run(context, unit).boxed(),
+        Duty::Retire => returned::run(context, unit).boxed(),
         Duty::Copy => record::attempt(
             context,
             unit,

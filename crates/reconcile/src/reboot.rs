@@ -9,11 +9,12 @@ use domain_fleet::store::reboot::{Phase, RebootRecord};
 use incus::os;
 use round::Round;
 
+use crate::clock;
 use crate::cluster::Cluster;
-use crate::context::{Context, clock};
+use crate::context::Context;
 use crate::error::Error;
-use crate::moves::OnProgress;
-use crate::observe::snapshot::{self, Snapshot};
+use crate::protection::moves::OnProgress;
+use crate::snapshot::{self, Snapshot};
 use crate::store::{run, series};
 
 #[derive(Debug, thiserror::Error)]
@@ -79,7 +80,10 @@ pub(crate) async fn begin_where_needed(context: &Context) -> Result<(), Error> {
 
 /// Continues the round as the agent.
 pub(crate) async fn take_over(context: &Context) -> Result<(), RebootError> {
-    match Round::new(context, &crate::moves::log).run(None).await {
+    match Round::new(context, &crate::protection::moves::log)
+        .run(None)
+        .await
+    {
         Err(RebootError::Cancelled) => Ok(()),
         result => result,
     }

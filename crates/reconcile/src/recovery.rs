@@ -10,10 +10,11 @@ use domain_protection::recovery::lease::Suspect;
 use incus::error::TransportError;
 use incus::service::{self, Via};
 
+use crate::clock;
 use crate::cluster::Cluster;
-use crate::context::{Context, clock};
+use crate::context::Context;
 use crate::error::Error;
-use crate::observe::snapshot::{self, Snapshot};
+use crate::snapshot::{self, Snapshot};
 use crate::store::{history, note};
 
 /// How long a machine gets to show that it is running.

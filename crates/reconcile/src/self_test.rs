@@ -15,12 +15,12 @@ use incus::server::{self, Environment};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use crate::app::preflight;
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::context::deadline::Deadline;
 use crate::error::Error;
-use crate::observe::snapshot::read_basic;
+use crate::observe::facts;
+use crate::snapshot::read_basic;
 use apps::Apps;
 
 /// The time for one check on all members. The first start downloads the image.
@@ -45,7 +45,7 @@ impl SelfTest {
     /// `user` has the projects of the user's apps.
     pub async fn read(user: &Cluster, image: String, first_port: u16) -> Result<Self, Error> {
         user.server().await?;
-        let facts = Facts::clone(&*preflight::facts(user).await?);
+        let facts = Facts::clone(&*facts::read(user).await?);
         let snapshot = read_basic(user).await?;
         let names = snapshot.listing.machine_names();
         let results = Results::new(names.clone(), &snapshot.listing.members, &facts)

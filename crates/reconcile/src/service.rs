@@ -13,7 +13,6 @@ mod observe;
 mod tracker;
 mod write;
 
-use core::time::Duration;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -27,7 +26,7 @@ use incus::Request;
 use tokio::time::Instant;
 
 use crate::cluster::single_flight::SingleFlight;
-use crate::health::dialer::Dialer;
+use crate::context::dialer::{CONNECT_TIMEOUT, Dialer, UNASSIGNED_PORT};
 
 pub use check::Survey;
 pub use connections::has_open_connections;
@@ -39,12 +38,6 @@ pub(crate) use observe::listen_ip;
 pub(crate) use observe::network;
 pub(crate) use tracker::Tracker;
 pub(crate) use write::{forward, pin};
-
-/// The connect timeout, long enough for one lost packet.
-pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_millis(1500);
-
-/// A port on which no host should listen. If it accepts a connection, a proxy or VPN is intercepting connections.
-pub(crate) const UNASSIGNED_PORT: u16 = 4;
 
 /// The caches and locks that all services of one process share.
 #[derive(Default)]

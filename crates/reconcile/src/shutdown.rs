@@ -13,16 +13,16 @@ use futures_util::future::join_all;
 use incus::os;
 use tokio::time::timeout;
 
-use crate::app::rollout::execute::{start, stop};
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::job;
-use crate::observe::snapshot::{Snapshot, read_basic};
 use crate::protection::{autostart, freeze};
+use crate::snapshot::{Snapshot, read_basic};
 use crate::store::{history, note};
+use crate::workload::{start, stop};
 
 /// A rollout that the shutdown interrupts may start a workload again, so the stops are repeated.
 const ROUNDS: usize = 3;

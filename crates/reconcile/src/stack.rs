@@ -8,14 +8,8 @@
 //!
 //! Each call may be interrupted at any request. The next call continues from the current state.
 
-pub(crate) mod app;
 mod destroy;
-mod first_content;
-pub(crate) mod isolation;
-pub(crate) mod locks;
 mod moves;
-pub(crate) mod observe;
-mod subpath;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,23 +26,23 @@ use domain_spec::stack::{self, StackSpec};
 use domain_spec::value::issue::Issue;
 use domain_workloads::stack::admit;
 use domain_workloads::stack::isolation::check_stack;
-use domain_workloads::stack::observed::ObservedVolume;
 use domain_workloads::stack::step::{self, Step};
 use futures_util::future::{BoxFuture, try_join};
 use incus::storage::volume as request;
 use serde_json::Value as Json;
 
-use crate::app::preflight;
-use crate::app::rollout::reservation::Reservations;
-use crate::app::volume::{self, Location};
 use crate::cluster::Cluster;
+use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
-use crate::context::{Context, clock};
 use crate::error::Error;
-use crate::observe::snapshot;
+use crate::observe::facts;
 use crate::protection::lifecycle;
-use crate::store;
+use crate::rollout::reservation::Reservations;
+use crate::snapshot::stacks;
+use crate::stack_app::location;
+use crate::volume::{self, Location, guard};
+use crate::{clock, snapshot, store};
 
 pub use destroy::{Destroy, Destroyed, destroy};
 
@@ -185,7 +179,7 @@ async fn prepare(
     cluster.server().await?;
     let read = || async {
         let (snapshot, facts) =
-            try_join(snapshot::read_basic(cluster), preflight::facts(cluster)).await?;
+            try_join(snapshot::read_basic(cluster), facts::read(cluster)).await?;
         let unit = Unit::Stack(name.clone());
         Ok((snapshot.with_volumes_of(cluster, &unit).await?, facts))
     };
@@ -269,7 +263,7 @@ async fn sync_volumes(
     let cluster = &context.cluster;
     let mut needs_recheck = !spec.volumes.is_empty();
     while needs_recheck {
-        let steps = step::steps(spec, &observe::volumes(cluster, &spec.name).await?);
+        let steps = step::steps(spec, &stacks::volumes(cluster, &spec.name).await?);
         for step in &steps {
             store::still_highest(cluster, revision).await?;
             execute(context, spec, step).await?;
@@ -291,12 +285,12 @@ async fn execute(context: &Context, spec: &StackSpec, step: &Step) -> Result<(),
                 name: &stack::volume_name(&spec.name, volume),
                 member: member.filter(|_| declared.class == VolumeClass::Local),
             };
-            Box::pin(lifecycle::check_no_copy(cluster, at.name)).await?;
+            Box::pin(guard::check_no_copy(cluster, at.name)).await?;
             let mut config =
                 volume_config::of_stack(&spec.name, volume, declared, &cluster.project);
             config.extend(volume_config::of_pool(
                 at.pool,
-                &*Box::pin(preflight::known_facts(cluster)).await?,
+                &*Box::pin(facts::known(cluster)).await?,
             ));
             let create = request::create(at.pool, at.name, &config).project(&cluster.project);
             fence.send(at.aim(create)).await
@@ -312,14 +306,6 @@ async fn execute(context: &Context, spec: &StackSpec, step: &Step) -> Result<(),
         Step::SetOwner(seen, owner, mode) => {
             volume::set_owner(fence, location(seen), *owner, *mode).await
         }
-    }
-}
-
-fn location(volume: &ObservedVolume) -> Location<'_> {
-    Location {
-        pool: &volume.pool,
-        name: &volume.name,
-        member: volume.member.as_deref(),
     }
 }
 

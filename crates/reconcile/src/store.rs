@@ -3,18 +3,17 @@
 //! A writer claims a revision number by creating its profile and then checking that no higher one exists. `If-Match` is
 //! not used, because two writers within milliseconds both succeed.
 
-pub(crate) mod admission;
 pub mod history;
 pub mod hold;
 pub(crate) mod holder;
 pub(crate) mod job;
+pub(crate) mod kept_disks;
 pub mod lead;
 pub(crate) mod note;
 pub mod project;
 pub(crate) mod run;
 pub(crate) mod series;
 pub mod sync;
-mod tombstone;
 
 use std::sync::Arc;
 
@@ -30,13 +29,11 @@ use domain_spec::value::moment::Moment;
 use futures_util::future::BoxFuture;
 use incus::profile::{self, ProfilePut};
 
+use crate::clock;
 use crate::cluster::Cluster;
 use crate::cluster::single_flight::SingleFlight;
-use crate::context::clock;
 use crate::context::retry::retry_transient;
 use crate::error::{Error, StoreError};
-
-pub use tombstone::{clear, sweep};
 
 /// The profile key that holds a unique id for each write. The id tells an apply whether it wrote a revision itself, or
 /// a concurrent apply of the same declaration did.
@@ -112,7 +109,7 @@ async fn list_fleet(cluster: &Cluster) -> Result<Fleet, Error> {
             let profiles = profiles.iter().map(|one| (one.name.as_str(), &one.config));
             let fleet = read::fleet(&cluster.fleet_project, profiles, RFC_3339);
             cluster
-                .shared::<crate::root_disk::Presence>()
+                .shared::<crate::store::kept_disks::Presence>()
                 .note_fleet(&fleet);
             Ok(fleet)
         }
@@ -431,7 +428,7 @@ pub(crate) async fn names(cluster: &Cluster) -> Result<Arc<Vec<RevisionName>>, E
         .await
 }
 
-fn highest(names: &[RevisionName], kind: Kind, of: &str) -> u64 {
+pub(crate) fn highest(names: &[RevisionName], kind: Kind, of: &str) -> u64 {
     names
         .iter()
         .filter(|name| name.kind == kind && name.name == of)
@@ -455,7 +452,7 @@ async fn prune(cluster: &Cluster, names: &[RevisionName], won: &RevisionName) ->
     delete(cluster, old.collect()).await
 }
 
-async fn delete(cluster: &Cluster, names: Vec<RevisionName>) -> Result<(), Error> {
+pub(crate) async fn delete(cluster: &Cluster, names: Vec<RevisionName>) -> Result<(), Error> {
     for name in names {
         let request = profile::delete(&cluster.fleet_project, &name.to_string());
         match cluster.client.send(request).await {

@@ -16,11 +16,11 @@ use incus::certificate_store::{self, Kind};
 use incus::{Fingerprint, Identity};
 
 use crate::cluster::Cluster;
-use crate::context::clock;
 use crate::context::retry::retry_transient;
 use crate::error::{Error, ignore_not_found};
 use crate::observe::{self, Listing};
-use crate::store::{self, note};
+use crate::store::note;
+use crate::{clock, store};
 
 /// A declaration that is to be applied.
 #[derive(Debug)]

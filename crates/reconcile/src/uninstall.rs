@@ -15,7 +15,8 @@ use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::error::{Error, ignore_not_found};
 use crate::service::bridge;
-use crate::{observe, store, volume_copy};
+use crate::volume::copies;
+use crate::{observe, store};
 
 /// Fails while the fleet has an app or a stack.
 pub async fn find(cluster: &Cluster) -> Result<Leftovers, Error> {
@@ -112,7 +113,7 @@ pub async fn delete(context: &Context, leftovers: &Leftovers) -> Result<(), Erro
         ignore_not_found(fence.finish(instance::delete(project, name)).await)?;
     }
     for volume in &leftovers.volumes {
-        volume_copy::delete_temporary(&fence, volume).await?;
+        copies::delete_temporary(&fence, volume).await?;
     }
     for fingerprint in &leftovers.images {
         ignore_not_found(fence.finish(image::delete(project, fingerprint)).await)?;
@@ -131,7 +132,7 @@ pub async fn delete(context: &Context, leftovers: &Leftovers) -> Result<(), Erro
             clippy::disallowed_methods,
             reason = "the user has passed --delete-data"
         )]
-        volume_copy::delete(&fence, volume).await?;
+        copies::delete(&fence, volume).await?;
     }
     Ok(())
 }

@@ -10,15 +10,14 @@ use domain_spec::app::AppSpec;
 use domain_spec::app::noun::Noun;
 use incus::image_server;
 
-use crate::app::preflight;
+use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
-use crate::context::{Context, clock};
 use crate::error::{Error, ImageError};
-use crate::image;
-use crate::observe::snapshot;
+use crate::observe::facts;
 use crate::protection::upgrade;
-use crate::store::{self, history, note};
+use crate::store::{history, note};
+use crate::{clock, image, preflight, snapshot, store};
 
 /// Looks the images up, one after the other, and stores the results. Skips the servers that are paused.
 pub(crate) async fn look_up(context: &Context, lookups: &[Lookup]) -> Result<(), Error> {
@@ -114,7 +113,7 @@ pub(crate) async fn run(context: &Context, record: &AppRecord, step: Step) -> Re
         },
         Step::Finish { digest } => {
             if update.stored.pending.take().is_some() {
-                let facts = retry_transient(|| preflight::known_facts(&context.cluster)).await?;
+                let facts = retry_transient(|| facts::known(&context.cluster)).await?;
                 update.stored.rejected.retain(|one| one.digest != digest);
                 update.store().await?;
                 update
@@ -154,7 +153,7 @@ impl Update<'_> {
         spec.image.config = image::config(cluster, &spec, digest).await?;
         let (seen, facts) = tokio::try_join!(
             retry_transient(|| snapshot::read_basic(cluster)),
-            retry_transient(|| preflight::facts(cluster))
+            retry_transient(|| facts::read(cluster))
         )?;
         check_volumes(&spec, self.spec, &facts).map_err(Error::refused)?;
         let issues = retry_transient(|| {

@@ -19,10 +19,10 @@ use futures_util::stream::{self, StreamExt as _};
 use incus::{Request, file, metrics, resources, storage};
 use tokio::time::timeout;
 
-use crate::app::volume::used_bytes;
+use crate::clock;
 use crate::cluster::Cluster;
-use crate::context::clock;
-use crate::volume_copy::location;
+use crate::volume::copies::location;
+use crate::volume::used_bytes;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 const CONCURRENT_READS: usize = 8;

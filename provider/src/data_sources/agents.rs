@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use domain_automation::agent::report;
-use reconcile::observe::snapshot::Snapshot;
+use reconcile::snapshot::Snapshot;
 use tfplugin::{Attribute, Call, DataSource, Diagnostics, Schema, Type, Value};
 
 use crate::diagnose;

@@ -4,7 +4,7 @@ use domain_automation::maintenance::{MemberWork, left_by_evacuation};
 use domain_fleet::unit::Unit;
 use domain_protection::moves::describe_declared;
 use reconcile::cluster::Cluster;
-use reconcile::observe::snapshot;
+use reconcile::snapshot;
 use tfplugin::{Diagnostic, Value};
 
 use super::protection::look;

@@ -12,7 +12,7 @@ use domain_automation::job::admit::{self, Applier};
 use domain_spec::app::declared::SpecError;
 use domain_spec::job::Schedule;
 use reconcile::cluster::Cluster;
-use reconcile::observe::snapshot::Snapshot;
+use reconcile::snapshot::Snapshot;
 use tfplugin::{
     Applied, Call, CreateRequest, DeleteRequest, Diagnostic, Diagnostics, ImportRequest, Imported,
     Plan, ReadRequest, ReadState, Resource, Schema, Severity, UpdateRequest, Value,

@@ -10,13 +10,13 @@ use domain_spec::private_network::NetworkSpec;
 use domain_workloads::networking::admit::overlaps;
 use domain_workloads::networking::check::{self, Claim};
 use domain_workloads::networking::uplink;
-use reconcile::app::preflight;
 use tfplugin::{Diagnostic, Diagnostics, Value};
 use tokio::time::timeout;
 
 use super::app::model::declared;
 use crate::diagnose;
 use crate::session::Session;
+use reconcile::observe::facts;
 
 /// On a timeout, the checks against the cluster wait for the apply.
 const READ_TIMEOUT: Duration = Duration::from_secs(15);
@@ -127,7 +127,7 @@ async fn in_cluster(
     let cluster = session.cluster().ok()?;
     let (look, facts) = (
         session.look(&cluster).await.ok()?,
-        preflight::known_facts(&cluster).await.ok()?,
+        facts::known(&cluster).await.ok()?,
     );
     let (networking, fleet) = (&app.networking, &look.fleet);
     let (mut issues, mut warnings) = (check::project(networking, &facts), Vec::new());

@@ -9,12 +9,12 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use domain_spec::app::declared::SpecError;
 use domain_workloads::networking::admit::check_is_new;
-use reconcile::app::preflight;
 use reconcile::cluster::Cluster;
 use reconcile::context::Context;
 use reconcile::context::deadline::Deadline;
 use reconcile::error::Error;
-use reconcile::private_network;
+use reconcile::networking::private_network;
+use reconcile::observe::facts;
 use tfplugin::{
     Applied, Call, CreateRequest, DeleteRequest, Diagnostic, Diagnostics, ImportRequest, Imported,
     Plan, ReadRequest, ReadState, Resource, Schema, Timeouts, UpdateRequest, Value,
@@ -178,7 +178,7 @@ impl Resource for PrivateNetwork {
             Ok(cluster) => {
                 let refresh = async {
                     let look = self.session.look(&cluster).await?;
-                    let facts = preflight::known_facts(&cluster).await?;
+                    let facts = facts::known(&cluster).await?;
                     Ok::<_, Arc<Error>>(state::refresh(&cluster, &look, &facts, &mut read)?)
                 };
                 if let Err(error) = refresh.await {

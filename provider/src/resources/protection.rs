@@ -13,9 +13,9 @@ use domain_spec::protection::declared::{
     DeclaredBackup, DeclaredProtection, DeclaredStandby, KEEP_RULES,
 };
 use domain_spec::value::given::Given;
-use reconcile::app::preflight;
 use reconcile::cluster::Cluster;
-use reconcile::observe::snapshot::Snapshot;
+use reconcile::observe::facts;
+use reconcile::snapshot::Snapshot;
 use tfplugin::{Attribute, Diagnostics, Type, Value, same_duration};
 use tokio::time::timeout;
 
@@ -207,7 +207,7 @@ pub(super) async fn check_plan(
             .filter(|_| protection.is_active() && !session.first_plan.has_ended())?;
         let (look, facts) = (
             session.look(&cluster).await.ok()?,
-            preflight::known_facts(&cluster).await.ok()?,
+            facts::known(&cluster).await.ok()?,
         );
         let mut members = session
             .planned_members

@@ -17,7 +17,7 @@ use domain_spec::stack::StackSpec;
 use domain_spec::value::issue::Issue;
 use domain_workloads::stack::admit;
 use reconcile::cluster::Cluster;
-use reconcile::observe::snapshot::Snapshot;
+use reconcile::snapshot::Snapshot;
 use tfplugin::{
     Applied, Call, CreateRequest, DeleteRequest, Diagnostic, Diagnostics, ImportRequest, Imported,
     Plan, ReadRequest, ReadState, Resource, Schema, Severity, UpdateRequest, Value,

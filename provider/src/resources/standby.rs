@@ -9,8 +9,8 @@ use domain_spec::app::AppSpec;
 use domain_spec::protection::Protection;
 use domain_spec::stack::StackSpec;
 use domain_workloads::stack::admit::with_published_defaults;
-use reconcile::app::preflight;
-use reconcile::observe::snapshot::Snapshot;
+use reconcile::observe::facts;
+use reconcile::snapshot::Snapshot;
 use tfplugin::{Diagnostics, Value};
 use tokio::time::timeout;
 
@@ -90,6 +90,6 @@ fn with_pools_of_fleet(declared: &StackSpec, look: &Snapshot) -> StackSpec {
 
 async fn read(session: &Session) -> Option<(Arc<Snapshot>, Arc<Facts>)> {
     let (cluster, look) = look(session).await?;
-    let facts = timeout(TIME_LIMIT, Box::pin(preflight::known_facts(&cluster))).await;
+    let facts = timeout(TIME_LIMIT, Box::pin(facts::known(&cluster))).await;
     Some((look, facts.ok()?.ok()?))
 }

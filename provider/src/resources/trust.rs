@@ -122,7 +122,7 @@ impl Resource for Trust {
     async fn before_plan(&self, _config: &Value, _prior: &Value, private: &mut Vec<u8>) {
         let mut kept = Private::read(private);
         if let Some((_, seen)) = &mut kept.seen {
-            seen.at = reconcile::context::clock::now();
+            seen.at = reconcile::clock::now();
             *private = kept.write();
         }
     }

@@ -9,8 +9,8 @@ use domain_protection::moves::check_upload;
 use domain_spec::app::device::split_source;
 use domain_spec::stack;
 use reconcile::cluster::Cluster;
-use reconcile::observe::snapshot::Snapshot;
 use reconcile::protection::files;
+use reconcile::snapshot::Snapshot;
 
 use super::remote::Remote;
 use super::subfolder;

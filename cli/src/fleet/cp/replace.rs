@@ -6,9 +6,9 @@ use domain_fleet::volume_copy::StoredVolume;
 use domain_fleet::{interruption, root_disk};
 use domain_protection::import::with_owner;
 use reconcile::cluster::Cluster;
-use reconcile::moves::TIMEOUT;
-use reconcile::observe::snapshot::Snapshot;
+use reconcile::protection::moves::TIMEOUT;
 use reconcile::protection::{catalog, import};
+use reconcile::snapshot::Snapshot;
 
 use super::empty::delete_if_empty;
 use super::remote::Remote;

@@ -2,7 +2,8 @@
 
 use domain_fleet::unit::Unit;
 use reconcile::context::Context;
-use reconcile::{moves, store};
+use reconcile::protection::moves;
+use reconcile::store;
 
 use super::{describe_backup, request};
 use crate::fleet::connection::Connection;

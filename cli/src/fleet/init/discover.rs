@@ -6,8 +6,8 @@ use std::net::Ipv4Addr;
 use std::path::Path;
 
 use incus::{ClientPaths, Endpoint};
-use reconcile::app::preflight::server_info;
-use reconcile::observe::snapshot;
+use reconcile::observe::facts::server_info;
+use reconcile::snapshot;
 
 use crate::fleet::Result;
 use crate::fleet::connection::{connect, local_socket, variable};

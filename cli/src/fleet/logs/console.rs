@@ -3,8 +3,8 @@
 use domain_workloads::logs::parse::{self, Entry};
 use domain_workloads::logs::screen::without_screen_codes;
 use incus::console::Reader;
+use reconcile::clock;
 use reconcile::cluster::Cluster;
-use reconcile::context::clock;
 
 pub(super) struct Console {
     reader: Reader,

@@ -9,7 +9,7 @@ use domain_workloads::logs::parse::{Entry, entries_of_failure};
 
 use reconcile::cluster::Cluster;
 use reconcile::logs::{self, Reader, Segment};
-use reconcile::observe::snapshot::Snapshot;
+use reconcile::snapshot::Snapshot;
 
 use super::console::Console;
 use super::printer::{self, Origin};

@@ -4,7 +4,8 @@ use domain_fleet::unit::Unit;
 use domain_protection::moves::Request;
 use domain_protection::moves::home::WayHome;
 use reconcile::cluster::Cluster;
-use reconcile::moves::{self, home};
+use reconcile::protection::moves;
+use reconcile::protection::moves::home;
 
 use super::describe_problem;
 use crate::fleet::steps::Steps;

@@ -4,7 +4,7 @@ use domain_automation::usage::Usage;
 use domain_fleet::report::in_seconds;
 use reconcile::cluster::Cluster;
 use reconcile::logs;
-use reconcile::observe::snapshot::Snapshot;
+use reconcile::snapshot::Snapshot;
 use status::FleetStatus;
 
 use crate::fleet::ps::{COLUMNS, Row};

@@ -7,7 +7,7 @@ use domain_fleet::report::Finding;
 use domain_fleet::report::object::Object;
 use domain_fleet::view::FleetView;
 use reconcile::cluster::Cluster;
-use reconcile::observe::waits;
+use reconcile::snapshot::waits;
 use status::FleetStatus;
 use tokio::time::timeout;
 

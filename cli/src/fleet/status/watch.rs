@@ -8,8 +8,7 @@ use domain_fleet::report::in_seconds;
 use domain_spec::value::duration;
 use domain_spec::value::moment::Moment;
 use reconcile::cluster::Cluster;
-use reconcile::context::clock;
-use reconcile::observe::snapshot;
+use reconcile::{clock, status};
 use status::FleetStatus;
 use tokio::time::{sleep, timeout};
 
@@ -62,7 +61,7 @@ async fn repeat(cluster: &Cluster, scope: &Scope, is_json: bool, interval: Durat
         },
     );
     loop {
-        let mut outcome = match timeout(READ_TIMEOUT, snapshot::read_for_status(cluster)).await {
+        let mut outcome = match timeout(READ_TIMEOUT, status::read(cluster)).await {
             Ok(Ok(look)) => scope
                 .select(cluster, &look)
                 .await

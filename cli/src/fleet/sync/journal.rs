@@ -12,8 +12,8 @@ use domain_fleet::store::history::{Author, EventKind};
 use domain_fleet::store::sync::{PendingState, SyncRecord, short_commit};
 use domain_spec::value::moment::Moment;
 use reconcile::cluster::Cluster;
-use reconcile::context::clock;
-use reconcile::store::{self, history};
+use reconcile::store::history;
+use reconcile::{clock, store};
 use tokio::sync::Mutex;
 use tokio::time::sleep;
 

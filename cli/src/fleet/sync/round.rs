@@ -2,7 +2,7 @@
 
 use domain_automation::sync::Approval;
 use domain_fleet::store::sync::PendingState;
-use reconcile::context::clock;
+use reconcile::clock;
 
 use super::git::Repository;
 use super::journal::Journal;

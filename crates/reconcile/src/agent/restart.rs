@@ -4,11 +4,11 @@ use domain_fleet::store::rollout_record::RolloutRecord;
 use domain_workloads::rollout::grace::Grace;
 use incus::instance::{self, Action};
 
-use crate::app::rollout::execute::unguarded;
-use crate::app::rollout::{Rollout, busy_instances};
 use crate::context::Context;
 use crate::error::Error;
+use crate::rollout::{Rollout, busy_instances};
 use crate::store::AppRecord;
+use crate::workload::unguarded;
 
 /// Stores `work`, and restarts the workload. Kills it if it doesn't stop within `grace`.
 ///
@@ -43,7 +43,7 @@ pub(super) async fn run(
         )
     };
     let fence = rollout.fence();
-    crate::networking::shared::stop_clients(&fence, workload).await?;
+    crate::rollout::shared_network::stop_clients(&fence, workload).await?;
     if grace.signal_as.is_some() {
         return Box::pin(unguarded::restart(&fence, workload, grace)).await;
     }

@@ -2,10 +2,11 @@
 
 use futures_util::future::join_all;
 
-use crate::app::rollout::{Rollout, execute};
 use crate::context::Context;
 use crate::error::Error;
+use crate::rollout::Rollout;
 use crate::store::AppRecord;
+use crate::workload;
 
 /// The fence sends no start if a move, a failover or an apply has taken the app since `record` was read.
 pub(super) async fn run(
@@ -18,7 +19,7 @@ pub(super) async fn run(
     };
     let rollout = Rollout::new(context, spec, record);
     let fence = rollout.fence();
-    let starts = Vec::from_iter(workloads.iter().map(|name| execute::start(&fence, name)));
+    let starts = Vec::from_iter(workloads.iter().map(|name| workload::start(&fence, name)));
     let results = context
         .deadline
         .wait_for(&spec.name, "starting", join_all(starts))

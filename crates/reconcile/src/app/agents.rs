@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 use crate::cluster::Cluster;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
-use crate::observe::snapshot::{Snapshot, read_basic};
+use crate::snapshot::{Snapshot, read_basic};
 
 /// How long to wait for an upgrade of the agents to begin. Any rollout in this process restarts the timer.
 const GRACE: Duration = Duration::from_secs(20);

@@ -4,10 +4,10 @@ use domain_spec::app::Replicas;
 use futures_util::future::join_all;
 use tokio::sync::Mutex;
 
-use crate::app::resume;
 use crate::context::Context;
 use crate::error::{Error, StoreError};
-use crate::observe::snapshot::read;
+use crate::rollout::resume::resume;
+use crate::snapshot::read;
 use crate::store::{AppRecord, Fleet};
 
 /// How often to try an app's rollout if another process keeps changing the app at the same time.

@@ -10,13 +10,15 @@ use domain_spec::app::Volume;
 
 use super::follow;
 use super::publish::resume_info;
-use crate::app::preflight;
-use crate::app::rollout::{Removed, Rollout};
+use crate::app::Removed;
 use crate::cluster::Cluster;
+use crate::context::Context;
 use crate::context::retry::retry_transient;
-use crate::context::{Context, clock};
 use crate::error::{Error, StoreError};
-use crate::store::{self, AppRecord, Fleet, admission, hold, run};
+use crate::observe::facts;
+use crate::rollout::Rollout;
+use crate::store::{self, AppRecord, Fleet, hold, run};
+use crate::{admission, clock, tombstone};
 
 /// The app's phase in error messages, as in "the apply was stopped while app web was about to be deleted".
 const PHASE: &str = "about to be deleted";
@@ -61,7 +63,7 @@ pub async fn destroy(context: &Context, destroy: Destroy) -> Result<Destroyed, E
         cluster.server().await?;
         if destroy.volumes.iter().flatten().next().is_some() {
             // Called for its side effect: it looks up the default storage pool, which may hold the volumes to delete.
-            preflight::facts(cluster).await?;
+            facts::read(cluster).await?;
         }
         store::read_fleet(cluster).await
     };
@@ -106,19 +108,19 @@ pub async fn destroy(context: &Context, destroy: Destroy) -> Result<Destroyed, E
     };
     // Delete the app's holds. Otherwise they would keep the agent from changing a later app with this name.
     let _ = hold::end(cluster, &fleet, |hold| hold.app.as_deref() == Some(app)).await;
-    let _ = store::sweep(cluster, &fleet, (Kind::App, app), clock::now()).await;
-    crate::private_network::sweep(context).await;
+    let _ = tombstone::sweep(cluster, &fleet, (Kind::App, app), clock::now()).await;
+    crate::networking::private_network::sweep(context).await;
     crate::protection::collector::run_after_destroy(context).await;
     Ok(Destroyed::Gone(removed))
 }
 
 /// Deletes the app whose tombstone is in `record`.
-pub(super) async fn remove(context: &Context, record: &AppRecord) -> Result<Removed, Error> {
+pub(crate) async fn remove(context: &Context, record: &AppRecord) -> Result<Removed, Error> {
     // If the spec is unreadable, `admission` allows a destroy only when the app has nothing left to delete.
     let Some(spec) = record.spec() else {
         return Ok(Removed::default());
     };
-    crate::logs::failed::delete(&context.cluster, &spec.name, record).await;
+    crate::rollout::failed_output::delete(&context.cluster, &spec.name, record).await;
     if record.pull.is_some() {
         // A killed apply has left the note, which is only for display.
         let _ = Box::pin(store::note::delete::<PullRecord>(

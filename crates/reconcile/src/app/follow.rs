@@ -6,8 +6,9 @@ use domain_fleet::store::Progress;
 use domain_fleet::store::run::HEARTBEAT_TIMEOUT;
 use tokio::time::{Instant, sleep};
 
+use crate::clock;
+use crate::context::Context;
 use crate::context::retry::retry_transient;
-use crate::context::{Context, clock};
 use crate::error::{Error, RolloutError, StoreError};
 use crate::store::{self, AppRecord};
 

@@ -11,7 +11,7 @@ use super::ApplyRequest;
 use crate::cluster::Cluster;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
-use crate::moves;
+use crate::protection::moves;
 use crate::store::{self, AppRecord, Fleet};
 
 /// Returns the move that `spec` asks for, if it has a member.

@@ -9,14 +9,17 @@ use domain_protection::autostart;
 use domain_spec::app::AppSpec;
 use domain_workloads::power::{Action, Skipped};
 
+use super::ApplyRequest;
+use super::apply_for;
+use super::follow;
 use super::publish::{Purpose, can_leave_to_agent};
-use super::{ApplyRequest, apply_for, follow, resume, rollout};
 use crate::context::Context;
 use crate::context::retry::retry_transient;
 use crate::error::{Error, StoreError};
-use crate::observe::snapshot::{Snapshot, read_basic};
-use crate::protection;
-use crate::store::{self, AppRecord, Fleet, admission, history, run};
+use crate::rollout::resume::resume;
+use crate::snapshot::{Snapshot, read_basic};
+use crate::store::{self, AppRecord, Fleet, history, run};
+use crate::{admission, protection, rollout};
 
 /// Returns the revision with which `action` would begin, and changes nothing.
 pub fn plan(

@@ -30,17 +30,20 @@ use futures_util::future::BoxFuture;
 use futures_util::future::try_join;
 use tokio::time::sleep;
 
-use super::{ApplyRequest, Published, agents, moves};
-use crate::app::preflight;
+use super::ApplyRequest;
+use super::agents;
+use super::moves;
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::context::retry::{RetryBudget, retry_transient};
 use crate::error::{Error, StoreError};
-use crate::observe::snapshot::{Snapshot, read_basic};
+use crate::observe::facts;
 use crate::protection::lifecycle;
+use crate::rollout::revision::Published;
 use crate::service::bridge;
-use crate::store::{self, AppRecord, Fleet, admission};
-use crate::{image, operation};
+use crate::snapshot::{Snapshot, read_basic};
+use crate::store::{self, AppRecord, Fleet};
+use crate::{admission, image, operation, preflight};
 
 /// Completes error messages such as "the apply was stopped while app web was …".
 const PHASE: &str = "being prepared";
@@ -156,7 +159,12 @@ fn prepare_and_move<'a>(
                 continue;
             }
             if let (Ok(_), Some((request, _))) = (&prepared, &data) {
-                Box::pin(crate::moves::run(context, request, &crate::moves::log)).await?;
+                Box::pin(crate::protection::moves::run(
+                    context,
+                    request,
+                    &crate::protection::moves::log,
+                ))
+                .await?;
                 (prepared, has_waited) = (prepare_in_time(context, wanted).await, true);
             }
             // The plan knew nothing of a loss during the wait.
@@ -229,10 +237,7 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
     issues.extend(domain_protection::admit::check_app_in_fleet(
         &spec, fleet, &facts,
     ));
-    issues.extend(crate::member::joiner::check(
-        cluster,
-        &wanted.agent_settings,
-    ));
+    issues.extend(crate::joiner::check(cluster, &wanted.agent_settings));
     let unit = Unit::App(spec.name.clone());
     issues.extend(
         Box::pin(lifecycle::prepare(
@@ -331,7 +336,7 @@ async fn read(
     let mut offline = RetryBudget::default();
     loop {
         let (snapshot, facts) =
-            retry_transient(|| try_join(read_basic(cluster), preflight::facts(cluster))).await?;
+            retry_transient(|| try_join(read_basic(cluster), facts::read(cluster))).await?;
         // Publishing the agent app is what upgrades the agents.
         if wanted.spec.r#type != AppType::Agent
             && agents::wait_for_upgrade(cluster, &unit, OLDEST_AGENT, &snapshot).await?

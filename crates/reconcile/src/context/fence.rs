@@ -15,10 +15,10 @@ use incus::{Client, Request};
 use tokio::time::{Instant, sleep};
 
 use crate::cluster::Cluster;
+use crate::context::Context;
 use crate::context::retry::retry_transient;
-use crate::context::{Context, clock};
 use crate::error::{Error, StoreError};
-use crate::store;
+use crate::{clock, store};
 
 /// The maximum time from the start of the fence's check until the write request is sent.
 const MAX_CHECK_AGE: Duration = Duration::from_secs(5);

@@ -14,10 +14,10 @@ use tokio::sync::Semaphore;
 
 use super::network::{self, describe_error};
 use super::{ProbeTarget, exec, guest, heartbeat, inside, lan};
-use crate::agent::Nic;
+use crate::clock;
 use crate::cluster::Cluster;
-use crate::context::clock;
-use crate::service::CONNECT_TIMEOUT;
+use crate::context::dialer::CONNECT_TIMEOUT;
+use crate::context::nic::Nic;
 
 /// The limits for concurrent checks. They bound the agent's memory and the load on Incus if all checks hang.
 const MAX_CONNECTIONS: usize = 256;

@@ -7,8 +7,8 @@ use domain_spec::value::moment::Moment;
 use incus::file::{self, Age};
 
 use super::{ProbeTarget, running};
+use crate::clock;
 use crate::cluster::Cluster;
-use crate::context::clock;
 
 pub(super) async fn file(cluster: &Cluster, target: &ProbeTarget, path: &str) -> Option<Probe> {
     let name = target.name.as_str();

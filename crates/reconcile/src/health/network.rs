@@ -11,7 +11,7 @@ use incus::service::{Answer, Via};
 
 use super::{ProbeRoute, ProbeTarget, inside, quoted, running};
 use crate::cluster::Cluster;
-use crate::health::dialer::{Dialer, is_unreachable};
+use crate::context::dialer::{Dialer, is_unreachable};
 
 /// Sends a GET. 2xx and 3xx are healthy. Redirects are not followed, because they may lead to another server.
 pub(super) async fn http(

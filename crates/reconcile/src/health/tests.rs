@@ -18,8 +18,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream, UnixListener};
 
 use super::*;
+use crate::clock;
 use crate::cluster::Settings;
-use crate::context::clock;
 
 /// A mock Incus with one workload. `start` sets its state and the headers of its heartbeat file.
 struct Incus {

@@ -23,16 +23,17 @@ use tokio::time::sleep;
 
 use super::follow::{Until, follow};
 use super::{JobError, container, start};
-use crate::app::rollout::execute::tail;
-use crate::app::{agents, preflight};
+use crate::app::agents;
 use crate::cluster::Cluster;
+use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
-use crate::context::{Context, clock};
 use crate::error::Error;
-use crate::observe::snapshot::{self, Snapshot};
+use crate::logs::tail;
+use crate::observe::facts;
+use crate::snapshot::{self, Snapshot};
 use crate::store::{self, AppRecord, Fleet, series};
-use crate::{image, protection};
+use crate::{clock, image, preflight, protection, tombstone};
 
 /// The time between two looks at an operation that the job waits for.
 const PAUSE: Duration = Duration::from_secs(2);
@@ -66,7 +67,7 @@ pub async fn apply(
     let mut published = None;
     let applying = Box::pin(publish_and_run(context, wanted, &mut published));
     let result = store::run::with_heartbeat(&context.cluster, applying).await;
-    crate::private_network::sweep(context).await;
+    crate::networking::private_network::sweep(context).await;
     result.map_err(|error| Box::new(ApplyError { error, published }))
 }
 
@@ -115,7 +116,7 @@ async fn publish_and_run(
     let mut entry = next_entry(cluster, wanted, &before, spec.clone());
     store::job::publish(cluster, name, &entry, &secrets).await?;
     *published = Some(entry.clone());
-    let _ = store::sweep(cluster, &fleet, (Kind::Job, name), clock::now()).await;
+    let _ = tombstone::sweep(cluster, &fleet, (Kind::Job, name), clock::now()).await;
     if needs_run {
         let run = match inherited.filter(|run| !run.outcome().is_some_and(|one| one.is_success())) {
             Some(failed) => failed,
@@ -227,7 +228,7 @@ async fn check_container(
     snapshot: &Snapshot,
 ) -> Result<Vec<domain_spec::value::issue::Issue>, Error> {
     let (facts, work) = (
-        retry_transient(|| preflight::facts(cluster)).await?,
+        retry_transient(|| facts::read(cluster)).await?,
         RolloutRecord::default(),
     );
     let mut issues = retry_transient(|| {

@@ -13,15 +13,15 @@ use domain_workloads::stack::apps;
 use incus::instance::{self, InstancePost, Source};
 use tokio::time::sleep;
 
-use crate::app::preflight;
-use crate::app::rollout::execute;
 use crate::cluster::Cluster;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
 use crate::error::{Error, RolloutError};
 use crate::image::{self, PullContext};
 use crate::logs::lxc;
-use crate::{networking, stack, store};
+use crate::observe::facts;
+use crate::rollout::execute;
+use crate::{networking, stack_app, store};
 
 /// The time that LXC gets to log the end of a program that has exited during its start.
 const LOG_DELAY: Duration = Duration::from_secs(2);
@@ -68,7 +68,7 @@ pub(super) async fn create(
     fence.finish(request).await?;
     retry_transient(|| async {
         execute::provision(fence, spec, &context, &run.instance, &rendered.files).await?;
-        Box::pin(stack::app::before_start(
+        Box::pin(stack_app::before_start(
             fence,
             spec,
             &context,
@@ -86,7 +86,7 @@ async fn render_context(
     spec: &AppSpec,
 ) -> Result<RenderContext, Error> {
     let (facts, fleet) = (
-        preflight::known_facts(cluster).await?,
+        facts::known(cluster).await?,
         store::known_fleet(cluster).await?,
     );
     let stack = spec

@@ -7,10 +7,10 @@ use domain_spec::app::secret::Secrets;
 
 use super::JobError;
 use super::follow::{Until, follow};
+use crate::context::Context;
 use crate::context::retry::retry_transient;
-use crate::context::{Context, clock};
-use crate::image;
-use crate::store::{self, note};
+use crate::store::note;
+use crate::{clock, image, store, tombstone};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Destroyed {
@@ -52,10 +52,10 @@ pub async fn destroy(context: &Context, name: &str, owner: &str) -> Result<Destr
     Box::pin(follow(context, name, Until::Ended)).await?;
     super::delete_leftovers(context).await?;
     retry_transient(|| note::delete::<Output>(cluster, name)).await?;
-    retry_transient(|| store::clear(cluster, Kind::Job, name, tombstone.revision)).await?;
+    retry_transient(|| tombstone::clear(cluster, Kind::Job, name, tombstone.revision)).await?;
     // A later apply or destroy tries these again.
-    let _ = store::sweep(cluster, &fleet, (Kind::Job, name), clock::now()).await;
+    let _ = tombstone::sweep(cluster, &fleet, (Kind::Job, name), clock::now()).await;
     let _ = image::sweep(cluster).await;
-    crate::private_network::sweep(context).await;
+    crate::networking::private_network::sweep(context).await;
     Ok(Destroyed::Gone)
 }

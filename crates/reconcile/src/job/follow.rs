@@ -15,15 +15,14 @@ use domain_workloads::rollout::grace::{Grace, grace_period};
 use tokio::time::Instant;
 
 use super::{JobError, exec, output};
-use crate::app::rollout::execute;
 use crate::cluster::event_waiter::EventWaiter;
+use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::context::retry::RetryBudget;
-use crate::context::{Context, clock};
 use crate::error::Error;
 use crate::logs::lxc;
-use crate::observe::snapshot;
 use crate::store::{history, series};
+use crate::{clock, snapshot, workload};
 
 /// No event marks the end of a command, so the pauses grow from the first value to the second.
 const MIN_PAUSE: Duration = Duration::from_millis(200);
@@ -175,13 +174,13 @@ impl Watch<'_> {
             let grace = known.map_or(Grace::NONE, |(spec, seen)| {
                 grace_period(spec, seen, workload)
             });
-            execute::stop(fence, &run.instance, grace).await?;
+            workload::stop(fence, &run.instance, grace).await?;
         }
         output::save(cluster, view.fleet, name, run).await?;
         if run.exec.is_some() {
             exec::delete_output(cluster, run).await
         } else {
-            execute::delete_and_verify(fence, &run.instance).await
+            workload::delete_and_verify(fence, &run.instance).await
         }
     }
 }

@@ -12,14 +12,14 @@ use tokio::time::{Instant, sleep};
 
 use super::follow::{Until, follow};
 use super::{JobError, container, exec};
-use crate::app::preflight;
+use crate::context::Context;
 use crate::context::deadline::Deadline;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
-use crate::context::{Context, clock};
 use crate::error::Error;
-use crate::observe::snapshot;
-use crate::store::{self, series};
+use crate::observe::facts;
+use crate::store::series;
+use crate::{clock, snapshot, store};
 
 const PAUSE: Duration = Duration::from_millis(500);
 
@@ -99,7 +99,7 @@ impl Starter {
     ) -> Result<Option<Self>, JobError> {
         let cluster = &context.cluster;
         let (snapshot, facts) = retry_transient(|| async {
-            tokio::try_join!(snapshot::read_basic(cluster), preflight::facts(cluster))
+            tokio::try_join!(snapshot::read_basic(cluster), facts::read(cluster))
         })
         .await?;
         let view = snapshot.view(&cluster.project);
@@ -131,7 +131,7 @@ impl Starter {
         }
         if let Some(container) = spec.container() {
             facts.annotate(container, &mut seen);
-            crate::app::hardware::annotate(cluster, container, &facts, &mut seen).await;
+            crate::preflight::hardware::annotate(cluster, container, &facts, &mut seen).await;
         }
         let request = Request {
             trigger,

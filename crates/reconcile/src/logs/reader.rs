@@ -7,8 +7,8 @@ use domain_workloads::logs::times;
 use incus::log::{Part, Range};
 
 use super::{Segment, read};
+use crate::clock;
 use crate::cluster::Cluster;
-use crate::context::clock;
 use crate::error::Error;
 
 /// Each read repeats this many known bytes. If they differ, LXC has rotated the file.

@@ -14,9 +14,9 @@ use serde_json::Value as Json;
 use super::ClusterSnapshot;
 use crate::app::arrival;
 use crate::cluster::Cluster;
-use crate::context::clock;
 use crate::error::{Error, StepError};
 use crate::store::{self, Fleet};
+use crate::{clock, tombstone};
 
 /// A member declaration that is to be published in the fleet project.
 #[derive(Debug, Clone)]
@@ -244,7 +244,7 @@ impl Tombstone {
     pub(super) async fn clear(&self, cluster: &Cluster) {
         let action = self.found.as_ref().map(|found| &found.action);
         if let Some(RemovalAction::AlreadyDeleted(tombstone)) = action {
-            let _ = store::clear(cluster, MemberDocument::KIND, &self.member, *tombstone).await;
+            let _ = tombstone::clear(cluster, MemberDocument::KIND, &self.member, *tombstone).await;
         }
     }
 
@@ -270,7 +270,7 @@ async fn publish(
     fleet: &Fleet,
 ) -> Result<(), Error> {
     store::publish(cluster, member, entry).await?;
-    let _ = store::sweep(cluster, fleet, (Kind::Member, member), clock::now()).await;
+    let _ = tombstone::sweep(cluster, fleet, (Kind::Member, member), clock::now()).await;
     Ok(())
 }
 

@@ -14,7 +14,7 @@ use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::context::retry::{RetryBudget, retry_transient};
 use crate::error::Error;
-use crate::moves::{self, Activity, OnProgress};
+use crate::protection::moves::{self, Activity, OnProgress};
 use crate::store;
 
 /// What the command would do.

@@ -17,11 +17,11 @@ use incus::storage::{create_pool, delete_pool, volume};
 use incus::{Fingerprint, network};
 
 use super::{join, observe};
-use crate::app::rollout::execute::{delete, unguarded};
 use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::error::{Error, StepError, ignore_not_found};
-use crate::volume_copy;
+use crate::volume::copies;
+use crate::workload::{delete, unguarded};
 
 type Done = Result<(), Error>;
 
@@ -124,7 +124,7 @@ pub(super) async fn execute(
         }
         #[expect(clippy::disallowed_methods, reason = "the user removes their member")]
         Step::DeleteCopies { volumes, .. } => {
-            let deletions = volumes.iter().map(|one| volume_copy::delete(&incus, one));
+            let deletions = volumes.iter().map(|one| copies::delete(&incus, one));
             join_all(deletions).await.into_iter().collect()
         }
         Step::DeleteWorkload { workload, .. } => {
@@ -150,7 +150,7 @@ pub(super) async fn execute(
         } => super::os::write(incus, name, *section, settings).await,
         Step::TrustMetrics { name, certificate } => trust(incus, name, &certificate.pem).await,
         Step::Move { name, unit } => {
-            return Box::pin(crate::moves::away_from(context, unit, name)).await;
+            return Box::pin(crate::protection::moves::away_from(context, unit, name)).await;
         }
         Step::Evacuate { name } => {
             crate::service::hand_over(cluster, Some(name), None).await;

@@ -88,7 +88,8 @@ async fn once(
         {
             super::os::observe(cluster, member, spec.os.sections()).await?;
             if may_evacuate {
-                member.movable = Box::pin(crate::moves::movable(cluster, &spec.name)).await?;
+                member.movable =
+                    Box::pin(crate::protection::moves::movable(cluster, &spec.name)).await?;
             }
         }
     }

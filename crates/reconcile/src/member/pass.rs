@@ -14,10 +14,10 @@ use domain_machines::member::step::Step;
 
 use super::queue::ChangePermit;
 use super::{Attempts, Changes, ClusterSnapshot, Publication, Tombstone, execute, observe};
+use crate::context::Context;
 use crate::context::deadline::Deadline;
-use crate::context::{Context, clock};
 use crate::error::{Error, StepError};
-use crate::store;
+use crate::{clock, store};
 
 /// The default poll interval. Polling faster wouldn't help, because installing a machine takes minutes.
 pub(super) const PAUSE: Duration = Duration::from_secs(2);

@@ -9,12 +9,16 @@ use domain_fleet::store::join::{JoinRecord, WAITING_FOR_HOST};
 use domain_machines::member::decision::{Decision, Refusal, Waiting};
 use tokio::time::{Instant, sleep};
 
+use super::Attempts;
+use super::Changes;
+use super::Publication;
 use super::pass::{self, PassOutcome};
-use super::{Attempts, Changes, Publication, joiner, search};
+use super::search;
+use crate::context::Context;
 use crate::context::fence::Fence;
-use crate::context::{Context, clock};
 use crate::error::Error;
 use crate::store::{history, note};
+use crate::{clock, joiner};
 
 /// The pause between two connections to a machine that doesn't answer.
 const PROBE_INTERVAL: Duration = Duration::from_secs(5);

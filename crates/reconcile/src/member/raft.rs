@@ -12,7 +12,7 @@ use tokio::time::timeout;
 
 use crate::cluster::Cluster;
 use crate::error::Error;
-use crate::observe::snapshot::read_basic;
+use crate::snapshot::read_basic;
 use crate::store;
 
 const TIME_LIMIT: Duration = Duration::from_secs(20);

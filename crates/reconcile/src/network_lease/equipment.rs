@@ -4,8 +4,8 @@ use domain_fleet::observation::{Member, Workload};
 use domain_protection::network_lease::guard;
 use domain_spec::app::agent::{ECHO_NIC, GATE_NIC, LEASE_DEVICE};
 
-use crate::agent::devices;
 use crate::cluster::Cluster;
+use crate::devices::agent;
 use crate::error::Error;
 use crate::service::bridge;
 
@@ -29,14 +29,14 @@ pub async fn add_hook(cluster: &Cluster, own: &Workload, app: &str) -> Result<bo
 
 /// Mounts the folder if it exists. At a boot, Incus looks for it before the hook has created it.
 pub async fn mount_folder(cluster: &Cluster, own: &Workload) -> Result<(), Error> {
-    devices::remove(cluster, own, |name| name == LEASE_DEVICE).await?;
+    agent::remove(cluster, own, |name| name == LEASE_DEVICE).await?;
     let disk = [
         ("type", "disk"),
         ("source", &guard::folder(&cluster.fleet_project)),
         ("path", MOUNT),
         ("required", "false"),
     ];
-    Ok(devices::add(cluster, own, LEASE_DEVICE, &disk).await?)
+    Ok(agent::add(cluster, own, LEASE_DEVICE, &disk).await?)
 }
 
 /// Adds the two cards, or replaces them.
@@ -47,7 +47,7 @@ pub async fn attach_cards(cluster: &Cluster, own: &Workload, app: &str) -> Resul
             "the agents have no bridge for leases yet; Incus creates one only while all members are online".to_owned(),
         )
     })?;
-    devices::remove(cluster, own, |name| [GATE_NIC, ECHO_NIC].contains(&name)).await?;
+    agent::remove(cluster, own, |name| [GATE_NIC, ECHO_NIC].contains(&name)).await?;
     let gate = guard::gate_name(&cluster.project, &own.name);
     for (name, host_name) in [(ECHO_NIC, None), (GATE_NIC, Some(("host_name", &*gate)))] {
         let nic = [
@@ -57,14 +57,14 @@ pub async fn attach_cards(cluster: &Cluster, own: &Workload, app: &str) -> Resul
             ("name", name),
         ];
         let nic = Vec::from_iter(nic.into_iter().chain(host_name));
-        devices::add(cluster, own, name, &nic).await?;
+        agent::add(cluster, own, name, &nic).await?;
     }
     Ok(())
 }
 
 /// The tables stay until the member reboots. They guard nothing.
 pub async fn remove(cluster: &Cluster, own: &Workload) -> Result<(), Error> {
-    devices::remove(cluster, own, |name| {
+    agent::remove(cluster, own, |name| {
         [GATE_NIC, ECHO_NIC, LEASE_DEVICE].contains(&name)
     })
     .await?;

@@ -10,9 +10,9 @@ use domain_fleet::unit::Unit;
 use domain_protection::network_lease::{fence, outlook};
 use tokio::sync::{mpsc, oneshot};
 
-use crate::context::{Context, clock};
+use crate::context::Context;
 use crate::error::Error;
-use crate::store;
+use crate::{clock, store};
 
 /// Asks the agent to poll the voters of `record` on the LAN.
 #[derive(Debug)]

@@ -4,8 +4,7 @@ use domain_fleet::unit::Unit;
 
 use crate::cluster::Cluster;
 use crate::error::Error;
-use crate::observe::snapshot;
-use crate::store;
+use crate::{snapshot, store};
 
 /// The holder and a destroy may write a record at the same time.
 const ATTEMPTS: usize = 5;

@@ -9,9 +9,8 @@ use tokio::time::{Instant, sleep};
 use crate::cluster::Cluster;
 use crate::context::retry::retry_transient;
 use crate::error::{Error, ignore_not_found};
-use crate::observe::snapshot;
 use crate::service::bridge;
-use crate::store;
+use crate::{snapshot, store};
 
 /// An agent that still guards a card after this time doesn't work.
 const TIMEOUT: Duration = LEASE_TIME.saturating_mul(8);

@@ -11,14 +11,13 @@ use incus::instance::{self, InstancePost, Source};
 use tokio::time::sleep;
 
 use super::machine;
-use crate::app::preflight;
-use crate::app::rollout::execute;
 use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::error::{Error, ignore_not_found};
 use crate::logs::lxc;
-use crate::observe;
+use crate::observe::facts;
 use crate::service::on;
+use crate::{observe, workload};
 
 /// How long a run waits for the runner of another process, before it takes that for a leftover.
 const RUN_TIME: Duration = Duration::from_secs(15);
@@ -26,7 +25,7 @@ const RUN_TIME: Duration = Duration::from_secs(15);
 /// Loads the tunnels and the tables that the running workloads of a member need.
 pub async fn reload(context: &Context, member: &Option<String>) -> Result<(), Error> {
     let (facts, listing) = tokio::try_join!(
-        preflight::facts(&context.cluster),
+        facts::read(&context.cluster),
         observe::list(&context.cluster)
     )?;
     let links = listing.nics.values().flat_map(|nics| &nics.links);
@@ -81,7 +80,7 @@ pub(crate) async fn try_run(
         devices,
         profiles,
         ..
-    } = hook_runner::render(machine, hooks, &*preflight::known_facts(cluster).await?);
+    } = hook_runner::render(machine, hooks, &*facts::known(cluster).await?);
     let post = InstancePost {
         description,
         config,
@@ -107,7 +106,7 @@ pub(crate) async fn try_run(
         delete().await?;
         create().await?;
     }
-    let started = execute::start(fence, name).await;
+    let started = workload::start(fence, name).await;
     let log = lxc::of_start(cluster, name, Kind::Container).await;
     delete().await?;
     match started {

@@ -12,10 +12,10 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use crate::cluster::Cluster;
+use crate::cluster::locks::Locks;
 use crate::error::Error;
 use crate::observe::{Listing, networks};
 use crate::service::{host, listen_ip, on};
-use crate::stack::locks::Locks;
 
 /// Only this project shows the interfaces of a member.
 const PROJECT: &str = "default";

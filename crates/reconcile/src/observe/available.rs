@@ -7,9 +7,9 @@ use domain_spec::image::ImageReference;
 use incus::image::{self, Image};
 use incus::metadata;
 
-use crate::app::preflight;
 use crate::cluster::Cluster;
 use crate::error::Error;
+use crate::observe::facts;
 
 /// The cluster resources that are available to new apps.
 #[derive(Debug, Default)]
@@ -26,7 +26,7 @@ impl AvailableResources {
     /// Reads them in a constant number of requests.
     pub async fn read(cluster: &Cluster) -> Result<Self, Error> {
         let server = cluster.server().await?;
-        let facts = preflight::facts(cluster).await?;
+        let facts = facts::read(cluster).await?;
         let mut available = Self {
             facts,
             ..Self::default()

@@ -13,8 +13,8 @@ use futures_util::future::join_all;
 use incus::instance::{self, Instance};
 use serde::Deserialize;
 
+use crate::clock;
 use crate::cluster::Cluster;
-use crate::context::clock;
 use crate::error::Error;
 
 /// The instances' own devices, by instance name.
@@ -59,7 +59,7 @@ pub(super) async fn instances(
     );
     for one in listed {
         cluster
-            .shared::<crate::root_disk::Presence>()
+            .shared::<crate::store::kept_disks::Presence>()
             .note_instance(&one.seen);
         // A carrier counts as a volume.
         if is_carrier(&one.seen.name) {

@@ -17,11 +17,11 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use super::{Listing, members};
-use crate::cluster::Cluster;
 use crate::cluster::single_flight::SingleFlight;
+use crate::cluster::{Cluster, on};
 use crate::error::Error;
-use crate::volume_copy::on;
-use crate::{root_disk, store};
+use crate::observe::root_disks;
+use crate::store;
 use cache::VolumeCache;
 pub(crate) use cache::recent;
 
@@ -182,13 +182,16 @@ async fn names(cluster: &Cluster) -> Result<Arc<Names>, Error> {
 }
 
 async fn root_disks(cluster: &Cluster) -> Result<Volumes, Error> {
-    if !cluster.shared::<crate::root_disk::Presence>().is_seen() {
+    if !cluster
+        .shared::<crate::store::kept_disks::Presence>()
+        .is_seen()
+    {
         return Ok(Vec::new());
     }
     let read = async {
         let mut all = Vec::new();
         for pool in cluster.client.send(storage::pool_names()).await? {
-            let disks = root_disk::list(cluster, &pool).await?;
+            let disks = root_disks::list(cluster, &pool).await?;
             all.extend(disks.into_iter().map(|disk| (pool.clone(), disk)));
         }
         Ok::<_, Error>(all)

@@ -10,8 +10,7 @@ use incus::instance;
 use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::error::Error;
-use crate::observe::snapshot;
-use crate::store;
+use crate::{snapshot, store};
 
 /// Makes all changes, and returns the last error.
 pub(crate) async fn set(context: &Context, changes: &[Change]) -> Result<(), Error> {

@@ -18,11 +18,11 @@ use tokio::time::{Instant, sleep};
 
 use super::record;
 use super::restic::Container;
+use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
-use crate::context::{Context, clock};
 use crate::error::Error;
-use crate::observe;
+use crate::{clock, snapshot};
 
 pub use repository::take_over;
 
@@ -53,7 +53,7 @@ pub async fn request(context: &Context, unit: &Unit, starts_again: bool) -> Resu
     let cluster = &context.cluster;
     let (mut request, began) = (None, Instant::now());
     loop {
-        let snapshot = retry_transient(|| observe::snapshot::read_basic(cluster)).await?;
+        let snapshot = retry_transient(|| snapshot::read_basic(cluster)).await?;
         let backup = snapshot
             .fleet
             .backup(unit)

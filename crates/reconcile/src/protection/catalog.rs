@@ -8,10 +8,12 @@ use domain_protection::catalog::Catalog;
 
 use super::{backup, record};
 use crate::cluster::Cluster;
-use crate::context::{Context, clock};
+use crate::context::Context;
 use crate::error::Error;
 use crate::observe::stored;
-use crate::{moves, store, volume_copy};
+use crate::protection::moves;
+use crate::volume::copies;
+use crate::{clock, store};
 
 /// Returns the snapshots, copies and volumes that still exist: those of the unit, or those under the name `from`.
 pub async fn read(cluster: &Cluster, unit: &Unit, from: Option<&str>) -> Result<Catalog, Error> {
@@ -53,11 +55,9 @@ pub(super) async fn lacks_snapshot(
         .as_ref()
         .filter(|_| site.is_reachable(&holder.member))
     {
-        Some(name) => Ok(
-            !volume_copy::snapshots(cluster, volume_copy::location(holder))
-                .await?
-                .contains(name),
-        ),
+        Some(name) => Ok(!copies::snapshots(cluster, copies::location(holder))
+            .await?
+            .contains(name)),
         None => Ok(false),
     }
 }

@@ -9,13 +9,15 @@ use domain_spec::value::moment::Moment;
 use incus::storage::copy;
 
 use super::disposal::keep_as_rescue;
-use crate::cluster::Cluster;
+use crate::cluster::{self, Cluster};
+use crate::context::Context;
 use crate::context::fence::Fence;
-use crate::context::{Context, clock};
 use crate::error::Error;
 use crate::observe::stored;
-use crate::store::{self, history};
-use crate::{moves, volume_copy};
+use crate::protection::moves;
+use crate::store::history;
+use crate::volume::copies;
+use crate::{clock, store};
 
 /// Deletes the volumes that are due at `now`. After a failure, goes on with the other sets, and returns the first error.
 pub async fn run(context: &Context, now: Moment) -> Result<(), Error> {
@@ -67,7 +69,7 @@ pub(crate) async fn run_after_destroy(context: &Context) {
 }
 
 async fn needs_space(cluster: &Cluster, volume: &StoredVolume) -> bool {
-    let request = volume_copy::on(copy::pool_space(&volume.pool), &volume.member);
+    let request = cluster::on(copy::pool_space(&volume.pool), &volume.member);
     let space = cluster.client.send(request).await;
     space.is_ok_and(|space| {
         collector::needs_space(space.used.unsigned_abs(), space.total.unsigned_abs())
@@ -93,7 +95,7 @@ async fn collect(
         Verdict::Rescue(point, renames) => {
             keep_as_rescue(context, &set.unit, &point).await?;
             for rename in &renames {
-                volume_copy::rename(fence, rename).await?;
+                copies::rename(fence, rename).await?;
             }
             let text = format!("keeps its retired volumes as {point}");
             let event = context
@@ -107,7 +109,7 @@ async fn collect(
                 (set.volumes.iter()).filter(|(one, _)| due.contains(&one.name.as_str()))
             {
                 #[expect(clippy::disallowed_methods, reason = "this is the collector")]
-                volume_copy::delete(fence, volume).await?;
+                copies::delete(fence, volume).await?;
                 tracing::info!("deleted the retired volume {} of {unit}", volume.name);
             }
         }

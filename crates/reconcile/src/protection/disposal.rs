@@ -10,12 +10,12 @@ use domain_protection::retirement::{Retire, is_half_retired, of_destroyed};
 use domain_spec::value::moment::Moment;
 
 use super::record;
-use crate::app::volume::configure;
 use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::error::Error;
-use crate::moves;
-use crate::volume_copy::{self, location};
+use crate::protection::moves;
+use crate::volume::configure;
+use crate::volume::copies::{self, location};
 
 pub(crate) async fn execute(
     fence: &Fence<'_>,
@@ -24,10 +24,10 @@ pub(crate) async fn execute(
 ) -> Result<(), Error> {
     match disposal {
         Disposal::Keep => Ok(()),
-        Disposal::Rescue(rename) => volume_copy::rename(fence, rename).await,
+        Disposal::Rescue(rename) => copies::rename(fence, rename).await,
         Disposal::Retire(changes) => retire(fence, changes).await,
         #[expect(clippy::disallowed_methods, reason = "the copy has no data of its own")]
-        Disposal::Delete => volume_copy::delete(fence, volume).await,
+        Disposal::Delete => copies::delete(fence, volume).await,
     }
 }
 
@@ -35,7 +35,7 @@ pub(crate) async fn retire(fence: &Fence<'_>, retire: &Retire) -> Result<(), Err
     if let Some((live, keys)) = &retire.successor {
         configure(fence, location(live), keys).await?;
     }
-    volume_copy::rename(fence, &retire.rename).await
+    copies::rename(fence, &retire.rename).await
 }
 
 /// Lets the retired predecessors of `deleted` expire, before the user gives that volume up.

@@ -19,7 +19,7 @@ use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::error::Error;
 use crate::image::{self, InUse, PullContext};
-use crate::{volume_copy, volume_space};
+use crate::volume::{copies, space};
 
 /// Fails with all reasons why the fetch can't work. Adds the OCI configurations that a backup lacks to `restore`.
 /// `command` is what the user has typed.
@@ -57,7 +57,7 @@ pub(super) async fn check(
         }
     }
     if !options.skips_space_check {
-        let spaces = volume_space::of_restore(cluster, site, volumes).await;
+        let spaces = space::of_restore(cluster, site, volumes).await;
         if let Err(reason) = restore.check_space(volumes, &spaces) {
             let member = volumes.first().map_or("", |new| &new.volume.member);
             let reason = super::collector::with_advice(cluster, member, &reason).await;
@@ -119,10 +119,10 @@ pub(crate) async fn volumes(
                 volume,
                 holder: Some(holder),
                 ..
-            } => volume_copy::clone_to(fence, holder, snapshot, volume.clone()).await,
+            } => copies::clone_to(fence, holder, snapshot, volume.clone()).await,
             // The import of its archive creates a root disk.
             RestoreVolume { volume, .. } if is_root_disk(&volume.name) => Ok(()),
-            RestoreVolume { volume, .. } => volume_copy::create(fence, volume).await,
+            RestoreVolume { volume, .. } => copies::create(fence, volume).await,
         }
     };
     join_all((0..volumes.len()).map(create))

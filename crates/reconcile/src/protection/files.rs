@@ -15,13 +15,12 @@ use incus::storage::volume;
 use super::restic::Container;
 pub use super::restic::Restic;
 use super::scratch;
-use crate::app::volume::sftp_location;
+use crate::clock;
 use crate::cluster::Cluster;
+use crate::context::Context;
 use crate::context::fence::Fence;
-use crate::context::{Context, clock};
 use crate::error::Error;
-use crate::root_disk;
-use crate::volume_copy;
+use crate::volume::{copies, root_disk, sftp_location};
 
 /// Runs `read` with a restic that can open the unit's repository.
 pub async fn with_restic<T, E: From<Error>>(
@@ -64,7 +63,7 @@ pub async fn with_volume<T, E: From<Error>>(
         return read(connect(cluster, holder).await?).await;
     };
     // Incus serves no files of a snapshot, so this reads a clone.
-    for space in crate::volume_space::of_copies(
+    for space in crate::volume::space::of_copies(
         cluster,
         site,
         core::slice::from_ref(holder),
@@ -86,7 +85,7 @@ pub async fn with_volume<T, E: From<Error>>(
         rounds: 0,
     };
     let work = async {
-        volume_copy::clone_in_place(
+        copies::clone_in_place(
             &Fence::new(context),
             &job,
             (Role::Scratch, 0),
@@ -128,12 +127,12 @@ fn holder<'a>(site: &'a Site, point: &Point, source: &Source) -> Result<&'a Stor
 pub async fn connect(cluster: &Cluster, volume: &StoredVolume) -> Result<UpgradedStream, Error> {
     let StoredVolume { name, member, .. } = volume;
     if is_root_disk(name) {
-        return root_disk::get(cluster, volume_copy::location(volume))
+        return root_disk::get(cluster, copies::location(volume))
             .await?
             .open_files(cluster)
             .await;
     }
-    let at = sftp_location(cluster, volume_copy::location(volume)).await?;
+    let at = sftp_location(cluster, copies::location(volume)).await?;
     let at = at.ok_or_else(|| {
         Error::refused(format!(
             "several members have a volume {name}. Connect to {member} with --endpoint"

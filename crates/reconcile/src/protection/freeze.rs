@@ -14,11 +14,11 @@ use incus::instance::{self, Action};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::record;
+use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
-use crate::context::{Context, clock};
 use crate::error::Error;
-use crate::{observe, store};
+use crate::{clock, observe, store};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 

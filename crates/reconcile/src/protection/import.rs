@@ -13,14 +13,14 @@ use incus::UpgradedStream;
 use tokio::time::sleep;
 
 use super::{files, restore, scratch};
+use crate::clock;
 use crate::cluster::Cluster;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
-use crate::context::{Context, clock};
+use crate::context::{self, Context};
 use crate::error::Error;
-use crate::moves::{self, Activity, OnProgress};
-use crate::store::hold;
-use crate::{volume_copy, volume_space};
+use crate::protection::moves::{self, Activity, OnProgress};
+use crate::volume::{copies, space};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -55,13 +55,13 @@ pub async fn check(
         .plan(
             &site,
             &Author {
-                name: hold::person(),
+                name: context::person(),
                 at: site.now,
             },
             None,
         )
         .map_err(|reasons| Error::refused(reasons.join("; ")))?;
-    let mut spaces = volume_space::of_copies(
+    let mut spaces = space::of_copies(
         cluster,
         &site,
         core::slice::from_ref(live),
@@ -102,7 +102,7 @@ pub async fn run<E: From<Error>>(
         request,
     } = Import::new(unit, live, clock::unique());
     let work = async {
-        volume_copy::create(&Fence::new(context), &scratch).await?;
+        copies::create(&Fence::new(context), &scratch).await?;
         fill(files::connect(&context.cluster, &scratch).await?).await?;
         match restore::run(context, unit, &request.point, &request.options, on_progress).await {
             Err(error) if error.is_overtaken() => {

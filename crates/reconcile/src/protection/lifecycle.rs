@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use domain_fleet::data::backup::{BackupSecrets, SecretsVersion};
 use domain_fleet::data::point::PointKind;
-use domain_fleet::data::survivors::{self, Creator};
 use domain_fleet::facts::Facts;
 use domain_fleet::store::Fleet;
 use domain_fleet::store::restore_test::TestRecord;
@@ -21,13 +20,14 @@ use super::backup::cache;
 use super::snapshot::{self, log_leftover};
 use super::{autostart, disposal, record, scratch};
 use crate::cluster::Cluster;
+use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
-use crate::context::{Context, clock};
 use crate::error::Error;
-use crate::observe::snapshot::Snapshot;
-use crate::store::{self, note};
-use crate::{image, moves, observe};
+use crate::protection::moves;
+use crate::snapshot::Snapshot;
+use crate::store::note;
+use crate::{clock, image, observe, store};
 
 /// Completes a declared protection for the next revision. Returns the reasons against it. Changes nothing.
 pub(crate) async fn prepare(
@@ -178,26 +178,6 @@ pub(crate) async fn on_loss(
             lost::OnLoss::Refuse
         },
     )
-}
-
-/// Fails if another volume has the data of the live volume `name`, which is about to be created empty.
-pub(crate) async fn check_no_copy(cluster: &Cluster, name: &str) -> Result<(), Error> {
-    let volumes = observe::stored::of_volume(cluster, name).await?;
-    if !survivors::may_exist(name, &volumes) {
-        return Ok(());
-    }
-    let fleet = store::read_fleet(cluster).await?;
-    survivors::check_may_create(&fleet, name, &volumes, Creator::Rollout).map_err(Error::refused)
-}
-
-/// Fails if the volumes of `app` are those from before a failover.
-pub(crate) async fn check_not_outdated(cluster: &Cluster, app: &str) -> Result<(), Error> {
-    let fleet = store::read_fleet(cluster).await?;
-    let unit = fleet.unit_of(app);
-    let volumes = observe::stored::of_unit(cluster, &fleet, &unit).await?;
-    fleet
-        .check_not_outdated(&unit, &volumes)
-        .map_err(Error::refused)
 }
 
 /// Retires the copies of the `deleted` live volumes. If the destroy has ended the whole unit, also deletes the secrets

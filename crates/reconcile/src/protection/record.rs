@@ -7,10 +7,11 @@ use domain_fleet::unit::Unit;
 use domain_protection::duty;
 use futures_util::future::BoxFuture;
 
+use crate::context::Context;
 use crate::context::retry::retry_transient;
-use crate::context::{Context, clock};
 use crate::error::{Error, StoreError};
-use crate::store::{self, history, series};
+use crate::store::{history, series};
+use crate::{clock, store};
 
 /// Copies, backups, applies and people all write the record, each for a moment.
 const ATTEMPTS: usize = 10;

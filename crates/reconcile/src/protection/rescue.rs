@@ -9,9 +9,11 @@ use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::error::Error;
-use crate::observe::snapshot::read_basic;
+use crate::observe;
+use crate::protection::moves;
+use crate::snapshot::read_basic;
 use crate::store::history;
-use crate::{moves, observe, volume_copy};
+use crate::volume::copies;
 
 /// Returns the volumes that [`delete`] would delete, and changes nothing.
 pub async fn plan(cluster: &Cluster, request: &Request) -> Result<Vec<Rescue>, Error> {
@@ -52,7 +54,7 @@ pub(crate) async fn with_inventory<T>(
 
 /// Returns the names of the snapshots that go with a volume.
 pub async fn snapshots(cluster: &Cluster, volume: &StoredVolume) -> Result<Vec<String>, Error> {
-    volume_copy::snapshots(cluster, volume_copy::location(volume)).await
+    copies::snapshots(cluster, copies::location(volume)).await
 }
 
 /// Plans again, because the person may have taken long to answer, and deletes the volumes.
@@ -62,7 +64,7 @@ pub async fn delete(context: &Context, request: &Request) -> Result<(), Error> {
         let site = moves::site_with(&context.cluster, &unit, moves::Further::Retired).await?;
         disposal::release_predecessors(fence, &site.fleet, &site.volumes, &volume).await?;
         #[expect(clippy::disallowed_methods, reason = "the user has named it")]
-        volume_copy::delete(fence, &volume).await?;
+        copies::delete(fence, &volume).await?;
         let kind = if is_retired(&volume.name) {
             "retired"
         } else {

@@ -23,17 +23,16 @@ use futures_util::FutureExt as _;
 use incus::instance::{self, InstancePost, Source};
 use tokio::time::timeout;
 
-use crate::app::rollout::execute;
-use crate::cluster::Cluster;
-use crate::context::clock;
+use crate::cluster::{Cluster, on};
 use crate::context::fence::Fence;
 use crate::error::Error;
 use crate::image::{self, PullContext};
-use crate::root_disk::archive;
-use crate::volume_copy::on;
+use crate::rollout::execute;
+use crate::volume::root_disk::archive;
+use crate::{clock, workload};
 
 /// The longest life of a container, even if the process that has started it is killed.
-const LIFETIME: Duration = crate::moves::TIMEOUT;
+const LIFETIME: Duration = crate::protection::moves::TIMEOUT;
 /// The time that restic gets to delete its lock before its container is killed.
 const GRACE: Duration = Duration::from_secs(10);
 
@@ -208,7 +207,7 @@ impl Restic<'_> {
     pub(super) async fn end<T>(self, result: Result<T, Error>) -> Result<T, Error> {
         super::snapshot::log_leftover(
             self.unit,
-            execute::delete(self.fence, &self.name, Duration::ZERO)
+            workload::delete(self.fence, &self.name, Duration::ZERO)
                 .await
                 .map(drop),
         );

@@ -14,10 +14,11 @@ use super::{catalog, disposal, fetch, record};
 use crate::context::Context;
 use crate::context::retry::retry_transient;
 use crate::error::{Error, RolloutError};
-use crate::moves::{self, OnProgress};
 use crate::network_lease::fence::poll;
-use crate::observe::snapshot::read_basic;
-use crate::store::{self, history, run};
+use crate::protection::moves::{self, OnProgress};
+use crate::snapshot::read_basic;
+use crate::store;
+use crate::store::{history, run};
 
 /// Plans a restore, and changes nothing.
 pub async fn plan(

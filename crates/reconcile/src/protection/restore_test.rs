@@ -14,13 +14,14 @@ use domain_protection::restore_test::{Sandbox, TestPlan};
 use futures_util::FutureExt as _;
 
 use super::{fetch, scratch};
+use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
-use crate::context::{Context, clock};
 use crate::error::Error;
-use crate::moves::{self, Activity, OnProgress};
+use crate::protection::moves::{self, Activity, OnProgress};
 use crate::service::bridge;
-use crate::store::{self, note};
+use crate::store::note;
+use crate::{clock, store};
 
 /// Plans a test, and changes nothing.
 pub async fn plan(

@@ -8,14 +8,14 @@ use domain_fleet::unit::Unit;
 use domain_fleet::volume_copy::Role;
 
 use super::snapshot::log_leftover;
-use crate::app::rollout::execute;
+use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
-use crate::context::{Context, clock};
 use crate::error::Error;
 use crate::service::bridge;
-use crate::store::{self, note, run};
-use crate::{observe, volume_copy};
+use crate::store::{note, run};
+use crate::volume::copies;
+use crate::{clock, observe, store, workload};
 
 /// Runs `work`, which may create things with this `id`. If the process is killed, the agent deletes them.
 pub(super) async fn with<T, E: From<Error>>(
@@ -76,12 +76,12 @@ pub(super) async fn delete(context: &Context, id: &str) -> Result<(), Error> {
             .and_then(|config| config.get(Scratch::KEY))
             .is_some_and(|own| own == id)
         {
-            execute::delete(fence, &instance.name, Duration::ZERO).await?;
+            workload::delete(fence, &instance.name, Duration::ZERO).await?;
         }
     }
     for volume in &observe::stored::read(cluster).await? {
         if Role::Scratch.set_of(volume) == Some(id) {
-            volume_copy::delete_temporary(fence, volume).await?;
+            copies::delete_temporary(fence, volume).await?;
         }
     }
     if store::read_fleet(cluster)

@@ -13,13 +13,14 @@ use futures_util::future::{join_all, try_join_all};
 use tokio::sync::OwnedMutexGuard;
 
 use super::{freeze, record};
-use crate::app::volume::configure;
+use crate::cluster::locks::Locks;
+use crate::context::Context;
 use crate::context::fence::Fence;
-use crate::context::{Context, clock};
 use crate::error::Error;
-use crate::stack::locks::Locks;
-use crate::volume_copy::{self, location};
-use crate::{moves, store};
+use crate::protection::moves;
+use crate::volume::configure;
+use crate::volume::copies::{self, location};
+use crate::{clock, store};
 
 /// A unit's live volumes, each with the id of its data. A process holds this for one snapshot of a unit at a time.
 pub(super) struct Subject {
@@ -114,7 +115,7 @@ impl Subject {
         member: &str,
         copies: u64,
     ) -> Result<(), Error> {
-        let spaces = crate::volume_space::of_copies(
+        let spaces = crate::volume::space::of_copies(
             &context.cluster,
             &self.site,
             &self.volumes,
@@ -144,7 +145,7 @@ impl Subject {
             point.snapshot.as_deref().unwrap_or_default(),
         );
         let take_one =
-            |index: usize| volume_copy::take_snapshot(fence, location(&self.volumes[index]), name);
+            |index: usize| copies::take_snapshot(fence, location(&self.volumes[index]), name);
         let take_all = async {
             join_all((0..self.volumes.len()).map(take_one))
                 .await
@@ -175,7 +176,7 @@ pub(super) async fn prune(
     let (cluster, fence) = (&context.cluster, &Fence::new(context));
     // List the snapshots first. Each one is on record before it is taken.
     let lists = try_join_all(
-        (0..volumes.len()).map(|index| volume_copy::snapshots(cluster, location(&volumes[index]))),
+        (0..volumes.len()).map(|index| copies::snapshots(cluster, location(&volumes[index]))),
     )
     .await?;
     let fleet = store::read_fleet(cluster).await?;
@@ -188,7 +189,7 @@ pub(super) async fn prune(
     for (volume, names) in volumes.iter().zip(&lists) {
         for name in names {
             if record.is_obsolete(name) && !upgrade::is_inherited(&fleet, unit, name) {
-                volume_copy::delete_snapshot(fence, location(volume), name).await?;
+                copies::delete_snapshot(fence, location(volume), name).await?;
             }
         }
     }

@@ -14,12 +14,13 @@ use tokio::time::Instant;
 
 use super::snapshot::{self, Subject, log_leftover};
 use super::{disposal, record};
-use crate::app::volume::Location;
 use crate::cluster::Cluster;
+use crate::context::Context;
 use crate::context::fence::Fence;
-use crate::context::{Context, clock};
 use crate::error::Error;
-use crate::{image, moves, store, volume_copy};
+use crate::protection::moves;
+use crate::volume::{Location, copies};
+use crate::{clock, image, store};
 
 pub(super) async fn run(context: &Context, unit: &Unit) -> Result<(), Error> {
     match Box::pin(run_round(context, unit)).await {
@@ -163,7 +164,7 @@ async fn resize(
     for (index, live) in volumes.iter().enumerate() {
         let name = copy.name(Role::Standby, index);
         if let Some(existing) = site.volumes.iter().find(|one| one.name == name) {
-            volume_copy::resize_copy(&Fence::new(context), existing, live).await?;
+            copies::resize_copy(&Fence::new(context), existing, live).await?;
         }
     }
     Ok(())
@@ -178,8 +179,7 @@ async fn refresh(
 ) -> Result<Result<(), Error>, Error> {
     let fence = &Fence::new(context);
     let all = join_all(
-        (0..copy.volumes.len())
-            .map(|index| volume_copy::refresh(fence, copy, Role::Standby, index)),
+        (0..copy.volumes.len()).map(|index| copies::refresh(fence, copy, Role::Standby, index)),
     );
     let mut outcome = Ok(());
     for result in context
@@ -217,7 +217,7 @@ async fn snapshot_lists(cluster: &Cluster, copy: &VolumeCopy) -> Result<Vec<Snap
     let read = |index: usize| async move {
         let (source, name) = (&copy.volumes[index], &copy.name(Role::Standby, index));
         let (live, copied) = tokio::join!(
-            volume_copy::snapshots(
+            copies::snapshots(
                 cluster,
                 Location {
                     pool: &source.pool,
@@ -225,7 +225,7 @@ async fn snapshot_lists(cluster: &Cluster, copy: &VolumeCopy) -> Result<Vec<Snap
                     member: Some(&copy.from)
                 }
             ),
-            volume_copy::snapshots(
+            copies::snapshots(
                 cluster,
                 Location {
                     pool: &source.pool,
@@ -281,7 +281,7 @@ async fn match_snapshots(context: &Context, unit: &Unit, copy: &VolumeCopy) -> R
                 name,
                 member: Some(&copy.to),
             };
-            volume_copy::delete_snapshot(&Fence::new(context), at, snapshot).await?;
+            copies::delete_snapshot(&Fence::new(context), at, snapshot).await?;
         }
     }
     Ok(())

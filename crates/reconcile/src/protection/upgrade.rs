@@ -13,13 +13,13 @@ use tokio::time::sleep;
 
 use super::snapshot::{self, Subject, log_leftover};
 use super::{freeze, record};
-use crate::app::volume::counted_bytes;
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::store::note;
-use crate::volume_copy::location;
+use crate::volume::copies::location;
+use crate::volume::counted_bytes;
 
 /// Protects the data before `spec` replaces the revision of `before`. The apps of a stack share a snapshot in one `run`.
 pub(crate) async fn prepare(

@@ -12,13 +12,14 @@ use incus::os;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{RebootError, read_os};
-use crate::app::rollout::execute::unguarded;
+use crate::clock;
+use crate::context::Context;
 use crate::context::fence::Fence;
-use crate::context::{Context, clock};
 use crate::error::Error;
-use crate::moves::{self, Activity, OnProgress};
-use crate::observe::snapshot::{self, Snapshot};
+use crate::protection::moves::{self, Activity, OnProgress};
+use crate::snapshot::{self, Snapshot};
 use crate::store::{history, series};
+use crate::workload::unguarded;
 
 const PAUSE: Duration = Duration::from_secs(2);
 /// A request to a member that is off hangs until Incus lists the member as offline.

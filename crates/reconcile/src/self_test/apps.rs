@@ -9,10 +9,11 @@ use domain_spec::value::issue::Issue;
 use incus::exec::exec_recorded;
 use incus::instance::Command;
 
-use crate::app::{self, App, ApplyRequest};
+use crate::app::{self, ApplyRequest};
 use crate::context::Context;
 use crate::error::Error;
-use crate::observe::snapshot::read_basic;
+use crate::rollout::revision::App;
+use crate::snapshot::read_basic;
 
 /// Every run has the same owner, so that it can destroy what an earlier one has left.
 pub(super) const OWNER: &str = "homelabctl-doctor";

@@ -21,8 +21,8 @@ use crate::context::fence::Fence;
 use crate::job::{self, JobError};
 use crate::logs::{self, Reader};
 use crate::networking::hooks;
-use crate::observe::snapshot::read_basic;
 use crate::service::on;
+use crate::snapshot::read_basic;
 use crate::{observe, protection};
 
 /// Returns the outcomes in the order of `subjects`. Each member works with the next one, and the last with the first.

@@ -5,10 +5,10 @@ use domain_automation::self_test::{Check, Outcome, Subject};
 use futures_util::future::join_all;
 
 use super::apps::{Apps, NotPassed, OWNER, Result, ensure};
-use crate::health::dialer::Dialer;
-use crate::observe::snapshot;
-use crate::private_network;
-use crate::service::{CONNECT_TIMEOUT, silent_endpoints};
+use crate::context::dialer::{CONNECT_TIMEOUT, Dialer};
+use crate::networking::private_network;
+use crate::service::silent_endpoints;
+use crate::snapshot;
 use crate::stack::{self, StackError};
 
 /// Connects from this computer, as a client on the LAN would.

@@ -10,13 +10,14 @@ use incus::profile::ProfilePut;
 use incus::{image, instance, profile, project};
 
 use super::apps::OWNER;
-use crate::app::{self, preflight};
 use crate::cluster::{Cluster, Settings};
 use crate::context::Context;
 use crate::context::deadline::Deadline;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
-use crate::{observe, private_network, store, uninstall};
+use crate::networking::private_network;
+use crate::observe::facts;
+use crate::{app, observe, store, uninstall};
 
 const TIMEOUT: Duration = Duration::from_secs(10 * 60);
 
@@ -68,7 +69,7 @@ pub async fn remove(user: &Cluster) -> Result<(), Error> {
     if !is_left_over(user).await? {
         return Ok(());
     }
-    preflight::facts(user).await?;
+    facts::read(user).await?;
     let context = Context::new(&cluster(user), &Deadline::new(Default::default(), TIMEOUT));
     Box::pin(destroy_shared(&context)).await?;
     retry_transient(|| Box::pin(delete_rest(&context))).await

@@ -14,12 +14,15 @@ use incus::error::TransportError;
 use incus::server::{self, Server};
 use tokio::sync::OnceCell;
 
-use super::{CONNECT_TIMEOUT, in_use, is_intercepted, network, on, owner};
-use crate::app::preflight;
+use super::in_use;
+use super::is_intercepted;
+use super::network;
+use super::on;
+use super::owner;
 use crate::cluster::Cluster;
+use crate::context::dialer::{CONNECT_TIMEOUT, Dialer};
 use crate::error::Error;
-use crate::health::dialer::Dialer;
-use crate::observe::{self, Listing};
+use crate::observe::{self, Listing, facts};
 use crate::store::{self, AppRecord, Fleet};
 
 /// A snapshot of the cluster, against which any number of services can be checked.
@@ -35,7 +38,7 @@ pub struct Survey {
 impl Survey {
     pub async fn read(cluster: &Cluster) -> Result<Self, Error> {
         let (facts, listing, fleet) = tokio::try_join!(
-            preflight::facts(cluster),
+            facts::read(cluster),
             observe::list(cluster),
             store::read_fleet(cluster)
         )?;

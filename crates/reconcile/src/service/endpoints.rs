@@ -10,9 +10,8 @@ use domain_spec::service::Transport;
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 
-use super::CONNECT_TIMEOUT;
 use super::tracker::has_route;
-use crate::health::dialer::{Dialer, is_unreachable};
+use crate::context::dialer::{CONNECT_TIMEOUT, Dialer, is_unreachable};
 
 /// How long a program may take to open its ports after the rollout.
 const PATIENCE: Duration = Duration::from_secs(3);

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 use crate::cluster::Cluster;
 use crate::error::Error;
-use crate::observe::snapshot::read_basic;
+use crate::snapshot::read_basic;
 
 /// A handover times out after the longest `drain` of any app plus this margin.
 const MARGIN: Duration = Duration::from_secs(30);

@@ -19,11 +19,14 @@ use incus::instance::{self, InstanceState};
 use tokio::time::Instant;
 
 use super::check::port_conflicts;
-use super::{CONNECT_TIMEOUT, concerns, has_open_connections, network, of_app};
+use super::concerns;
+use super::has_open_connections;
+use super::network;
+use super::of_app;
 use crate::cluster::Cluster;
 use crate::context::Context;
+use crate::context::dialer::{CONNECT_TIMEOUT, Dialer, is_unreachable};
 use crate::error::Error;
-use crate::health::dialer::{Dialer, is_unreachable};
 use crate::observe::Listing;
 use crate::store;
 

@@ -20,7 +20,7 @@ use incus::network::forward::{self, ForwardPut};
 use tokio::time::sleep;
 
 use super::{answering, hand_over, in_use, marks, on, owner};
-use crate::context::clock;
+use crate::clock;
 use crate::context::fence::Fence;
 use crate::error::{Error, RolloutError};
 

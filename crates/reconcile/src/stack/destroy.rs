@@ -8,13 +8,15 @@ use domain_spec::stack::StackSpec;
 use domain_workloads::stack::observed::ObservedVolume;
 use domain_workloads::stack::{admit, step};
 
-use super::{StackError, observe, revision_name};
+use super::StackError;
+use super::revision_name;
+use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
-use crate::context::{Context, clock};
 use crate::error::Error;
 use crate::protection::{collector, disposal};
-use crate::store;
+use crate::snapshot::stacks;
+use crate::{clock, store, tombstone};
 
 /// A request to destroy a stack.
 #[derive(Debug, Clone)]
@@ -93,10 +95,10 @@ async fn run(context: &Context, destroy: &Destroy) -> Result<Destroyed, StackErr
         ))
     })
     .await?;
-    super::isolation::delete_bridge(cluster, name).await;
-    retry_transient(|| store::clear(cluster, Kind::Stack, name, tombstone.revision)).await?;
+    crate::networking::isolation::delete_bridge(cluster, name).await;
+    retry_transient(|| tombstone::clear(cluster, Kind::Stack, name, tombstone.revision)).await?;
     // Delete expired tombstones. Errors are ignored, because a later apply or destroy tries again.
-    let _ = store::sweep(cluster, &fleet, (Kind::Stack, name), clock::now()).await;
+    let _ = tombstone::sweep(cluster, &fleet, (Kind::Stack, name), clock::now()).await;
     collector::run_after_destroy(context).await;
     Ok(Destroyed::Gone { left })
 }
@@ -109,7 +111,7 @@ async fn remove_volumes(
     tombstone: &Entry<StackSpec>,
 ) -> Result<Vec<ObservedVolume>, Error> {
     let cluster = &context.cluster;
-    let mut observed = observe::volumes(cluster, &spec.name).await?;
+    let mut observed = stacks::volumes(cluster, &spec.name).await?;
     if destroy.deletes_volumes {
         let targets = step::to_delete(spec, &observed);
         let is_target = |stored: &StoredVolume| {
@@ -130,7 +132,7 @@ async fn remove_volumes(
             is_target,
         ))
         .await?;
-        observed = observe::volumes(cluster, &spec.name).await?;
+        observed = stacks::volumes(cluster, &spec.name).await?;
     }
     Ok(observed.volumes)
 }

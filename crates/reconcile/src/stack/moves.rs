@@ -11,8 +11,9 @@ use crate::app::agents;
 use crate::context::Context;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
-use crate::observe::snapshot::read_basic;
-use crate::{moves, operation, store};
+use crate::protection::moves;
+use crate::snapshot::read_basic;
+use crate::{operation, store};
 
 pub(super) async fn before_apply(context: &Context, wanted: &Wanted) -> Result<(), StackError> {
     let (cluster, name) = (&context.cluster, &wanted.spec.name);

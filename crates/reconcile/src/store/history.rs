@@ -4,8 +4,8 @@ use domain_fleet::store::history::{Event, MAX_EVENTS};
 use domain_fleet::store::record::Record as _;
 use incus::profile::{self, ProfilePut};
 
+use crate::clock;
 use crate::cluster::Cluster;
-use crate::context::clock;
 use crate::error::Error;
 
 /// Incus can lose one of two concurrent changes to a profile, so a writer reads its event back and tries again.

@@ -2,8 +2,8 @@
 
 use domain_fleet::store::hold::Hold;
 
+use crate::clock;
 use crate::cluster::Cluster;
-use crate::context::clock;
 use crate::error::Error;
 use crate::store::{Fleet, note};
 
@@ -34,7 +34,7 @@ pub(crate) async fn after(cluster: &Cluster, fleet: &Fleet, error: Error) -> Err
     };
     let hold = Hold {
         interrupted: true,
-        ..Hold::new(Some(app), &person(), clock::now(), None)
+        ..Hold::new(Some(app), &crate::context::person(), clock::now(), None)
             .with_reason("an apply was stopped with Ctrl-C")
     };
     match set(cluster, &hold).await {
@@ -52,16 +52,4 @@ pub(crate) async fn after_success(cluster: &Cluster, fleet: &Fleet, app: &str) {
         hold.interrupted && hold.app.as_deref() == Some(app)
     })
     .await;
-}
-
-/// Returns the current user as `user@host`.
-pub fn person() -> String {
-    let first = |names: &[&str]| names.iter().find_map(|name| std::env::var(name).ok());
-    let user =
-        first(&["SUDO_USER", "USER", "USERNAME", "LOGNAME"]).unwrap_or_else(|| "user".to_owned());
-    let host = std::fs::read_to_string("/proc/sys/kernel/hostname").ok();
-    match host.or_else(|| first(&["COMPUTERNAME", "HOSTNAME"])) {
-        Some(host) => format!("{user}@{}", host.trim()),
-        None => user,
-    }
 }

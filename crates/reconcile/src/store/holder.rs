@@ -6,8 +6,8 @@ use domain_fleet::store::record::encode;
 use domain_fleet::unit::Unit;
 
 use super::{WRITER, claim_revision, prune};
+use crate::clock;
 use crate::cluster::Cluster;
-use crate::context::clock;
 use crate::error::Error;
 
 /// Creates the record `epoch`. `Ok` means that a later read has shown it as the highest one.

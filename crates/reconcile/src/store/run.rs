@@ -11,8 +11,8 @@ use domain_fleet::store::run::{HEARTBEAT_INTERVAL, Run};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::cluster::Cluster;
-use crate::context::clock;
-use crate::store::{self, hold, note};
+use crate::store::note;
+use crate::{clock, context, store};
 
 /// The heartbeat state of this process.
 pub(crate) struct RunState {
@@ -31,7 +31,7 @@ impl Default for RunState {
     fn default() -> Self {
         Self {
             state: Mutex::new(State {
-                run: Run::new(&hold::person(), clock::now()),
+                run: Run::new(&context::person(), clock::now()),
                 apps: 0,
                 written_at: Instant::now(),
                 is_stored: false,

@@ -8,10 +8,11 @@ use domain_fleet::store::entry::{Kind, RevisionName};
 use domain_fleet::store::record::{END_MARK, Keys, Record, encode};
 
 use super::{Fleet, WRITER, claim_revision, delete, names, prune};
+use crate::clock;
 use crate::cluster::Cluster;
+use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
-use crate::context::{Context, clock};
 use crate::error::Error;
 
 /// Returns the name of the latest record in `fleet`. Its number is 0 if there has never been one.

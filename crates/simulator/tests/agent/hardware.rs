@@ -4,7 +4,7 @@ use domain_fleet::unit::Unit;
 use domain_protection::moves::Request;
 use domain_spec::app::{AppSpec, Placement};
 use domain_spec::protection::{Failover, Standby};
-use reconcile::moves;
+use reconcile::protection::moves;
 use simulator::server::Driver;
 use tokio::time::sleep;
 

@@ -14,8 +14,7 @@ use domain_protection::network_lease::outlook::outlook;
 use domain_spec::app::{AppSpec, AppType, Placement, Replicas};
 use domain_spec::protection::{Failover, Protection, Standby};
 use futures_util::future::join_all;
-use reconcile::context::clock;
-use reconcile::observe::snapshot;
+use reconcile::{clock, snapshot};
 use simulator::server::{Driver, Fate};
 use tokio::time::{Instant, sleep};
 

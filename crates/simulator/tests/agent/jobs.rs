@@ -32,7 +32,7 @@ impl Site {
             i64::try_from(at.elapsed().as_millis()).expect("a short test")
         };
         starts
-            .map(|start| Moment(reconcile::context::clock::now().0 - age(start.at)))
+            .map(|start| Moment(reconcile::clock::now().0 - age(start.at)))
             .collect()
     }
 

@@ -15,7 +15,7 @@ use domain_fleet::unit::Unit;
 use domain_protection::moves::Request;
 use domain_spec::app::{AppSpec, AppType, Placement};
 use reconcile::error::Error;
-use reconcile::moves;
+use reconcile::protection::moves;
 use serde_json::json;
 use simulator::server::Fate;
 use std::collections::BTreeSet;

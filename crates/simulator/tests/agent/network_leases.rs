@@ -9,7 +9,7 @@ use domain_fleet::unit::Unit;
 use domain_protection::network_lease::outlook::outlook;
 use domain_spec::app::{AppSpec, Placement};
 use domain_spec::protection::{Failover, Standby};
-use reconcile::observe::snapshot;
+use reconcile::snapshot;
 use simulator::server::Driver;
 use tokio::time::{Instant, sleep};
 

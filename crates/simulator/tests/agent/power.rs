@@ -60,7 +60,7 @@ async fn exclusive_replicas_restart_in_place_and_in_turns() {
             site.control
                 .instances_with("user.homelab-ops.app", "pair")
                 .into_iter()
-                .filter_map(|one| reconcile::context::clock::parse(&one.started_at)),
+                .filter_map(|one| reconcile::clock::parse(&one.started_at)),
         )
     };
     let (before, began) = (starts(), tokio::time::Instant::now());

@@ -5,7 +5,7 @@ use std::sync::mpsc;
 use domain_spec::app::{AppSpec, Placement};
 use futures_util::future::try_join_all;
 use judge::network::{check_names, check_unique};
-use reconcile::private_network;
+use reconcile::networking::private_network;
 use serde_json::Value;
 use simulator::server::Fate;
 use tokio::time::{Instant, sleep};

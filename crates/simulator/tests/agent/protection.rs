@@ -32,9 +32,9 @@ use domain_fleet::unit::Unit;
 use domain_protection::report;
 use domain_spec::app::{AppSpec, Placement};
 use domain_spec::protection::{Protection, Standby};
-use reconcile::observe::snapshot;
 use reconcile::protection::catalog;
 use reconcile::recovery::{self, Answer};
+use reconcile::status;
 use simulator::server::Driver;
 use tokio::time::sleep;
 
@@ -122,9 +122,7 @@ impl Site {
 
     /// Returns the report of `homelabctl status`.
     async fn full_report(&self) -> Report {
-        let look = snapshot::read_for_status(&self.cluster)
-            .await
-            .expect("a look");
+        let look = status::read(&self.cluster).await.expect("a look");
         let mut all = self.report().await;
         report::add(
             &mut all,

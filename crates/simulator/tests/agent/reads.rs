@@ -1,6 +1,6 @@
 //! Tests of the agent's request count, and of its behaviour when responses are late or lost.
 
-use reconcile::context::clock;
+use reconcile::clock;
 use serde_json::json;
 use simulator::server::Fate;
 use tokio::time::sleep;

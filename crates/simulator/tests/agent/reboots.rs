@@ -28,8 +28,9 @@ pub(crate) async fn reboot_all(
     on_request: impl AsyncFn(&str),
 ) -> Result<(), RebootError> {
     let (sender, mut messages) = mpsc::channel(1000);
-    let on_progress =
-        |activity: reconcile::moves::Activity<'_>| drop(sender.try_send(activity.text.to_owned()));
+    let on_progress = |activity: reconcile::protection::moves::Activity<'_>| {
+        drop(sender.try_send(activity.text.to_owned()))
+    };
     let obey = async {
         while let Some(text) = messages.recv().await {
             if text.contains("Reboot it now") {

@@ -2,8 +2,8 @@
 
 use domain_protection::recovery::Outlook;
 use domain_spec::app::{AppSpec, Placement, VolumeClass};
-use reconcile::observe::snapshot;
 use reconcile::recovery::{self, FenceError};
+use reconcile::snapshot;
 use tokio::time::sleep;
 
 use crate::site::{Site, play, seconds, spec};

@@ -1,7 +1,7 @@
 //! Events that disturb a simulated app: member failures and manual changes, between applies or just before a request.
 
 use domain_spec::app::place::Place;
-use reconcile::context::clock;
+use reconcile::clock;
 use serde_json::{Value, json};
 use simulator::server::Control;
 

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use domain_spec::app::{AppSpec, AppType, Replicas};
 use incus::image;
-use reconcile::app;
 use reconcile::cluster::Cluster;
 use reconcile::context::Context;
 use reconcile::context::deadline::Deadline;
 use reconcile::error::{Error, RolloutError};
-use reconcile::observe::snapshot::read;
-use reconcile::store;
+use reconcile::rollout::resume;
+use reconcile::snapshot::read;
+use reconcile::{app, store};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -34,7 +34,7 @@ async fn resume(cluster: &Cluster) {
         .expect("the fleet")
         .app("web");
     let context = Context::new(cluster, &ends());
-    let resumed = Box::pin(app::resume(&context, "web", &record));
+    let resumed = Box::pin(resume::resume(&context, "web", &record));
     resumed
         .await
         .expect("the fleet project has everything that a resume needs");

@@ -56,7 +56,7 @@ fn with_paused_clock<F: Future<Output = ()>>(test: impl Fn() -> F + Sync) {
         runtime.expect("a runtime").block_on(async {
             // Make the product's clock follow the paused tokio clock. Otherwise health windows would pass in real time,
             // while tokio's timeouts would expire at once.
-            reconcile::context::clock::set(domain_spec::value::moment::Moment(1_800_000_000_000));
+            reconcile::clock::set(domain_spec::value::moment::Moment(1_800_000_000_000));
             test().await;
         });
     });

@@ -4,9 +4,8 @@ use std::path::Path;
 
 use domain_spec::app::AppSpec;
 use domain_workloads::rollout::{Inputs, forecast};
-use reconcile::context::clock;
 use reconcile::error::Error;
-use reconcile::{image, observe, store};
+use reconcile::{clock, image, observe, store};
 
 use crate::process::cluster;
 

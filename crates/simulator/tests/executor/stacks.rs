@@ -10,7 +10,7 @@ use futures_util::future::{try_join, try_join_all};
 use reconcile::cluster::Cluster;
 use reconcile::context::Context;
 use reconcile::error::Error;
-use reconcile::observe::snapshot::read;
+use reconcile::snapshot::read;
 use reconcile::stack::{self, Destroy, StackError};
 use serde_json::{Value, json};
 use simulator::server::{Fate, FaultInjector, RequestView};

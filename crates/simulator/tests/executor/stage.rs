@@ -7,7 +7,7 @@ use std::time::Duration;
 use domain_spec::app::AppSpec;
 use domain_spec::value::moment::Moment;
 use futures_util::future::join;
-use reconcile::context::clock;
+use reconcile::clock;
 use reconcile::error::{Error, RolloutError};
 use simulator::server::Options;
 use tokio::runtime::Builder;

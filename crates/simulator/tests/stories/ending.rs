@@ -8,7 +8,7 @@ use domain_automation::agent::report;
 use domain_fleet::report::{Finding, Report};
 use domain_fleet::store::fence::confirmations;
 use domain_protection::recovery::{Fate, Outlook};
-use reconcile::observe::snapshot;
+use reconcile::{snapshot, status};
 use tokio::time::{Instant, sleep};
 
 use crate::checks::{Failure, fail};
@@ -128,7 +128,7 @@ async fn status(world: &Rc<World>) -> Report {
         summary,
         ..Finding::default()
     };
-    let snapshot = match snapshot::read_for_status(&world.user().context.cluster).await {
+    let snapshot = match status::read(&world.user().context.cluster).await {
         Ok(snapshot) => snapshot,
         Err(error) => {
             return Report {

@@ -35,7 +35,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 use std::{env, fs, thread};
 
-use reconcile::context::clock;
+use reconcile::clock;
 use tracing_subscriber::fmt::format::Writer;
 
 use checks::Failure;

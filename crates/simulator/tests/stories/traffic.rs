@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use reconcile::context::clock;
+use reconcile::clock;
 use simulator::server::{Fate, FaultInjector, RequestView};
 use tokio::sync::{Notify, oneshot};
 

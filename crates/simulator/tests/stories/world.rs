@@ -9,9 +9,10 @@ use std::time::Duration;
 
 use domain_spec::value::moment::Moment;
 use incus::{Client, Endpoint};
+use reconcile::clock;
 use reconcile::cluster::{Cluster, Settings};
+use reconcile::context::Context;
 use reconcile::context::deadline::Deadline;
-use reconcile::context::{Context, clock};
 use simulator::server::{self, Control, Options, Server};
 use tempfile::TempDir;
 use tokio::task::spawn_local;

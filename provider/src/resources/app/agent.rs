@@ -8,7 +8,7 @@ use domain_fleet::store::{AppRecord, Progress};
 use domain_spec::app::AppType;
 use domain_workloads::rollout::phase::Phase;
 use reconcile::cluster::Cluster;
-use reconcile::observe::snapshot::Snapshot;
+use reconcile::snapshot::Snapshot;
 use reconcile::store;
 use tfplugin::{Diagnostic, Diagnostics, Value};
 use tokio::time::timeout;

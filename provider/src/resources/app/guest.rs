@@ -5,7 +5,7 @@ use domain_spec::app::AppSpec;
 use domain_workloads::guest::{self, Expectations};
 use reconcile::app::ApplyRequest;
 use reconcile::cluster::Cluster;
-use reconcile::observe::snapshot::read_basic;
+use reconcile::snapshot::read_basic;
 use tfplugin::{Applied, Call, Diagnostics, Value};
 
 use super::model::declared;

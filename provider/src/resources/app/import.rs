@@ -7,7 +7,7 @@ use domain_fleet::observation::{Observation, Workload};
 use domain_fleet::store::entry::Entry;
 use domain_workloads::adoption::{self, AdoptableInstance, Id, Refusal};
 use reconcile::cluster::Cluster;
-use reconcile::observe::snapshot::Snapshot;
+use reconcile::snapshot::Snapshot;
 use reconcile::store::Fleet;
 use tfplugin::{Diagnostic, Value};
 

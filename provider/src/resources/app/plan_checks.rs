@@ -8,9 +8,9 @@ use domain_spec::app::{AppSpec, Kind, key};
 use domain_spec::image::{Track, expiry_warning};
 use domain_workloads::preflight::image_volumes::{Loss, losses};
 use domain_workloads::preflight::{changed_mounts, process, unsupported};
-use reconcile::app::preflight;
 use reconcile::cluster::Cluster;
 use reconcile::error::Error;
+use reconcile::observe::facts;
 use reconcile::{image, store};
 use tfplugin::{Diagnostic, Diagnostics, Value};
 use tokio::time::timeout;
@@ -143,7 +143,7 @@ async fn features(cluster: &Cluster, spec: &AppSpec) -> Option<Diagnostics> {
     if spec.settings().is_empty() && spec.mounts.is_empty() {
         return None;
     }
-    let server = preflight::server_info(cluster).await.ok()?;
+    let server = facts::server_info(cluster).await.ok()?;
     Some(diagnose::issues(&unsupported(spec, Noun::App, &server)))
 }
 
@@ -153,7 +153,7 @@ async fn memory_limit(cluster: &Cluster, spec: &AppSpec) -> Option<Diagnostics> 
         .config
         .get("limits.memory")
         .filter(|_| spec.workload.kind != Kind::Vm)?;
-    let members = preflight::without_memory_controller(cluster).await.ok()?;
+    let members = facts::without_memory_controller(cluster).await.ok()?;
     let place = match &members[..] {
         [] => return None,
         [one] if one.is_empty() || one == "none" => "The server".to_owned(),
@@ -198,7 +198,7 @@ async fn project(cluster: &Cluster, spec: &AppSpec) -> Option<Diagnostics> {
     if !spec.image.is_oci() {
         return None;
     }
-    let facts = preflight::known_facts(cluster).await.ok()?;
+    let facts = facts::known(cluster).await.ok()?;
     Some(diagnose::warnings(
         process::of_project(spec, &facts).as_slice(),
     ))
@@ -272,7 +272,7 @@ pub(super) async fn unaccepted_losses(
     spec: &AppSpec,
     config: &Value,
 ) -> Result<Vec<Loss>, Error> {
-    let facts = preflight::known_facts(cluster).await?;
+    let facts = facts::known(cluster).await?;
     let find = |before: Option<&AppSpec>| {
         let mut found = losses(spec, before, &facts);
         found.retain(|loss| loss.is_refused() || !consent::is_given(config, &loss.path));

@@ -7,11 +7,11 @@ use domain_spec::app::AppType;
 use domain_workloads::address;
 use domain_workloads::networking::hairpin;
 use domain_workloads::service::bridge::Neighbour;
-use reconcile::app::preflight;
 use reconcile::cluster::Cluster;
-use reconcile::observe::snapshot::{Snapshot, read_basic};
+use reconcile::observe::facts;
 use reconcile::service::netfilter::{NoNetfilter, without_netfilter};
 use reconcile::service::silent_endpoints;
+use reconcile::snapshot::{Snapshot, read_basic};
 use reconcile::store::AppRecord;
 use tfplugin::{Applied, Call, Diagnostic, Diagnostics, Value};
 use tokio::sync::OnceCell;
@@ -161,7 +161,7 @@ fn neighbours(snapshot: &Snapshot) -> Vec<Neighbour> {
 
 /// Returns false if Incus doesn't answer, because nearly all apps have the rule.
 async fn lacks_hairpin(cluster: &Cluster, snapshot: &Snapshot, apps: [&str; 2]) -> bool {
-    let facts = Box::pin(preflight::known_facts(cluster)).await;
+    let facts = Box::pin(facts::known(cluster)).await;
     facts.is_ok_and(|facts| {
         !hairpin::covers(&apps.map(|app| snapshot.app(app)), &snapshot.fleet, &facts)
     })

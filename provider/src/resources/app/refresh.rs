@@ -9,11 +9,10 @@ use domain_spec::image::Track;
 use domain_workloads::networking::addresses::lasting;
 use domain_workloads::rollout::phase::{self, Phase};
 use domain_workloads::rollout::{Inputs, has_every_workload};
-use reconcile::app::rollout;
 use reconcile::cluster::Cluster;
-use reconcile::image;
-use reconcile::observe::snapshot::Snapshot;
+use reconcile::snapshot::Snapshot;
 use reconcile::store::AppRecord;
+use reconcile::{image, rollout};
 use tfplugin::{Diagnostic, Diagnostics, ReadRequest, ReadState, Value};
 
 use super::private::Private;

@@ -7,9 +7,10 @@ use domain_protection::upgrade;
 use domain_spec::app::{AppSpec, File};
 use domain_workloads::preflight::changed_mounts::{self, LeftBehind};
 use domain_workloads::preflight::image_volumes::Loss;
-use reconcile::app::{edited_files, preflight};
 use reconcile::cluster::Cluster;
 use reconcile::error::Error;
+use reconcile::observe::facts;
+use reconcile::rollout::edited_files;
 use tfplugin::{Diagnostic, Diagnostics, Plan, Value};
 
 use super::data_checks::layout;
@@ -143,10 +144,7 @@ pub(super) async fn of_root_disk(
         &before.mounts,
         &before.workload.devices,
     ) {
-        let (facts, look) = (
-            preflight::known_facts(cluster).await?,
-            session.look(cluster).await?,
-        );
+        let (facts, look) = (facts::known(cluster).await?, session.look(cluster).await?);
         let is_stopped = look.fleet.app(&before.name).work.is_stopped;
         let (spec, stored) = (known.unwrap_or(spec), &look.stored_volumes);
         left.extend(changed_mounts::first_kept(

@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use domain_fleet::store::entry::Refusal;
-use reconcile::app::{self, App, ApplyError, ApplyRequest, Destroy, Destroyed};
+use reconcile::app::{self, ApplyError, ApplyRequest, Destroy, Destroyed};
 use reconcile::context::Context;
 use reconcile::error::{Error, StoreError};
+use reconcile::rollout::revision::App;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
 use crate::activity::Activity;

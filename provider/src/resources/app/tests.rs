@@ -7,12 +7,10 @@ use domain_fleet::store::entry::{Entry, Executor};
 use domain_spec::app::{AppSpec, key};
 use domain_spec::value::moment::Moment;
 use incus::Client;
-use reconcile::cluster::Cluster;
-use reconcile::cluster::Settings;
+use reconcile::cluster::{Cluster, Settings};
 use reconcile::observe::Listing;
-use reconcile::observe::snapshot::Snapshot;
-use reconcile::store::AppRecord;
-use reconcile::store::Fleet;
+use reconcile::snapshot::Snapshot;
+use reconcile::store::{AppRecord, Fleet};
 use tfplugin::Severity;
 
 use super::refresh::RefreshLookups;

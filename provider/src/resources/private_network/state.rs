@@ -8,7 +8,7 @@ use domain_spec::private_network::{DeclaredNetwork, NetworkSpec};
 use domain_workloads::networking::tunnels;
 use reconcile::cluster::Cluster;
 use reconcile::error::Error;
-use reconcile::observe::snapshot::Snapshot;
+use reconcile::snapshot::Snapshot;
 use serde::{Deserialize, Serialize};
 use tfplugin::{ReadState, Value};
 

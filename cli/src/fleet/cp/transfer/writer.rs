@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use indicatif::ProgressBar;
-use reconcile::context::clock;
+use reconcile::clock;
 use tokio::sync::Semaphore;
 
 use super::{Filesystem, Transfer, failed, join};

@@ -11,13 +11,14 @@ use incus::network;
 use tokio_util::sync::CancellationToken;
 
 use super::{PROJECT, is_bridge};
-use crate::app::preflight::server_info;
+use crate::clock;
 use crate::cluster::Cluster;
+use crate::context::Context;
 use crate::context::deadline::Deadline;
-use crate::context::{Context, clock};
 use crate::error::{Error, ignore_not_found};
 use crate::network_lease::patch;
 use crate::networking::hooks;
+use crate::observe::facts::server_info;
 use crate::service::on;
 use crate::store::history;
 

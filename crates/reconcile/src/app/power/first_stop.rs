@@ -4,10 +4,10 @@ use domain_fleet::store::first_stop::FirstStop;
 use domain_fleet::unit::Unit;
 
 use crate::cluster::Cluster;
-use crate::context::clock;
 use crate::error::Error;
-use crate::observe::snapshot::read_basic;
-use crate::store::{Fleet, hold, note, project};
+use crate::snapshot::read_basic;
+use crate::store::{Fleet, note, project};
+use crate::{clock, context};
 
 /// Makes applies create the apps of `unit` stopped, until one of them is started.
 pub async fn set(cluster: &Cluster, unit: &Unit) -> Result<(), Error> {
@@ -22,7 +22,7 @@ pub async fn set(cluster: &Cluster, unit: &Unit) -> Result<(), Error> {
     }
     project::create(cluster).await?;
     let stop = FirstStop {
-        by: hold::person(),
+        by: context::person(),
         since: clock::now(),
     };
     note::write(cluster, unit, &stop).await

@@ -12,14 +12,17 @@ use domain_spec::logs::LogMode;
 use incus::instance;
 
 use super::{Prepared, predecessor, resume_info};
-use crate::app::{ApplyRequest, Published, preflight};
+use crate::app::ApplyRequest;
 use crate::cluster::Cluster;
+use crate::context::Context;
 use crate::context::retry::retry_transient;
-use crate::context::{Context, clock};
 use crate::error::Error;
+use crate::observe::facts;
 use crate::protection::lifecycle;
+use crate::rollout::revision::Published;
 use crate::service::bridge;
 use crate::store::{self, AppRecord, Fleet};
+use crate::{clock, tombstone};
 
 /// Stores the secrets and publishes the revision.
 pub(super) async fn write(
@@ -50,7 +53,7 @@ pub(super) async fn write(
             })
             .is_ok();
         // The rollout renders the NIC from the cached `Facts`, which lack the bridge. A failed read empties the cache.
-        let _ = preflight::facts(cluster).await;
+        let _ = facts::read(cluster).await;
     }
     let (number, secrets) = store_secrets(cluster, &before, revision, resolved, &spec).await?;
     spec.secrets_revision = number;
@@ -124,7 +127,7 @@ pub(super) async fn write(
     }
     // Delete expired tombstones of other apps, and secrets that no revision refers to. If this fails, the next write
     // retries.
-    let _ = store::sweep(cluster, &fleet, (Kind::App, &spec.name), clock::now()).await;
+    let _ = tombstone::sweep(cluster, &fleet, (Kind::App, &spec.name), clock::now()).await;
     let referred = [
         number,
         last_good.and_then(|spec| spec.secrets_revision),

@@ -7,8 +7,8 @@ use incus::exec::{ExecOutcome, exec_captured};
 use incus::instance::Command;
 
 use super::{TIMED_OUT, TIMEOUT_MARGIN, within};
+use crate::clock;
 use crate::cluster::Cluster;
-use crate::context::clock;
 
 /// The time that Incus gets to start a command, or to report its end.
 const LATENCY: Duration = Duration::from_secs(2);

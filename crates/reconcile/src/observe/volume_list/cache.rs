@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 use super::{Volumes, get, list, names, root_disks};
 use crate::cluster::Cluster;
 use crate::error::Error;
-use crate::root_disk::member_of;
+use crate::observe::root_disks::member_of;
 
 /// After each request, [`recent`] leaves Incus to other work for so many times the duration of that request.
 const PAUSE_FACTOR: u32 = 3;

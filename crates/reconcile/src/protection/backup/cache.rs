@@ -8,7 +8,7 @@ use domain_protection::backup::restic;
 use crate::context::fence::Fence;
 use crate::protection::restic::{Device, disk};
 use crate::protection::snapshot::log_leftover;
-use crate::volume_copy;
+use crate::volume::copies;
 
 /// Returns the device that mounts the unit's cache on `member`. Deletes its caches on other members.
 pub(super) async fn prepare(
@@ -28,10 +28,10 @@ pub(super) async fn prepare(
         if (&volume.pool, &volume.name) == (&wanted.pool, &wanted.name) && volume.is_on(member) {
             exists = true;
         } else if site.is_reachable(&volume.member) {
-            log_leftover(unit, volume_copy::delete_temporary(fence, volume).await);
+            log_leftover(unit, copies::delete_temporary(fence, volume).await);
         }
     }
-    if !exists && let Err(error) = volume_copy::create(fence, &wanted).await {
+    if !exists && let Err(error) = copies::create(fence, &wanted).await {
         tracing::warn!(
             "restic backs up {unit} without a cache: {}",
             error.describe()
@@ -43,6 +43,6 @@ pub(super) async fn prepare(
 
 pub(crate) async fn delete(fence: &Fence<'_>, unit: &Unit, volumes: &[StoredVolume]) {
     for volume in domain_protection::backup::cache::of_unit(unit, volumes) {
-        log_leftover(unit, volume_copy::delete_temporary(fence, volume).await);
+        log_leftover(unit, copies::delete_temporary(fence, volume).await);
     }
 }

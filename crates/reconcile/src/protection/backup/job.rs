@@ -16,15 +16,16 @@ use tokio::time::Instant;
 
 use super::leftovers::{BACKUP_OF, clean_up};
 use super::{cache, repository};
+use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
-use crate::context::{Context, clock};
 use crate::error::{Error, RolloutError, StoreError};
 use crate::protection::record;
 use crate::protection::restic::{Container, Restic};
 use crate::protection::snapshot::{self, Subject, log_leftover};
 use crate::store::note;
-use crate::{store, volume_copy};
+use crate::volume::copies;
+use crate::{clock, store};
 
 struct Job<'a> {
     context: &'a Context,
@@ -246,7 +247,7 @@ impl Job<'_> {
         subject.release();
         for (index, volume) in subject.volumes.iter().enumerate() {
             if result.is_ok() {
-                result = volume_copy::clone_in_place(
+                result = copies::clone_in_place(
                     &self.fence,
                     &set,
                     (Role::Backup, index),

@@ -7,14 +7,15 @@ use domain_fleet::unit::Unit;
 use domain_fleet::volume_copy::{DATA_OF, Role};
 
 use super::cache;
-use crate::app::rollout::execute;
 use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::error::Error;
+use crate::protection::moves;
 use crate::protection::restic::interrupt;
 use crate::protection::snapshot::log_leftover;
 use crate::store::note;
-use crate::{moves, observe, store, volume_copy};
+use crate::volume::copies;
+use crate::{observe, store, workload};
 
 /// The config key on the containers of the agent's backups.
 pub(super) const BACKUP_OF: &str = "user.homelab-ops.backup-of";
@@ -45,7 +46,7 @@ pub(super) async fn clean_up(context: &Context, unit: &Unit) -> Result<(), Error
             == Some(&owner)
         {
             interrupt(fence, &instance.name).await;
-            execute::delete(fence, &instance.name, Duration::ZERO).await?;
+            workload::delete(fence, &instance.name, Duration::ZERO).await?;
         }
     }
     // A destroy can't delete the cache of a running backup.
@@ -57,7 +58,7 @@ pub(super) async fn clean_up(context: &Context, unit: &Unit) -> Result<(), Error
             && volume.config.get(DATA_OF) == Some(&owner)
             && site.is_reachable(&volume.member)
         {
-            volume_copy::delete_temporary(fence, volume).await?;
+            copies::delete_temporary(fence, volume).await?;
         }
     }
     Ok(())

@@ -10,13 +10,13 @@ use domain_protection::backup::{restic, retention};
 use domain_spec::protection::Backup;
 
 use crate::cluster::Cluster;
+use crate::context::Context;
 use crate::context::retry::retry_transient;
-use crate::context::{Context, clock};
 use crate::error::Error;
-use crate::moves;
-use crate::protection::record;
 use crate::protection::restic::Restic;
-use crate::store::{self, note};
+use crate::protection::{moves, record};
+use crate::store::note;
+use crate::{clock, store};
 
 /// Gives the fleet an id, unless it has one.
 pub(super) async fn identify(cluster: &Cluster) -> Result<(), Error> {

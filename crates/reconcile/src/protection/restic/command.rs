@@ -12,8 +12,8 @@ use incus::instance::Command;
 use tokio::sync::mpsc::Sender;
 
 use super::{Restic, interrupt};
+use crate::clock;
 use crate::cluster::Cluster;
-use crate::context::clock;
 use crate::error::{Error, RolloutError};
 
 /// The limit for restic's list of backups, which has about 1 KiB for each.

@@ -8,9 +8,9 @@ use domain_workloads::render::{ShareMount, share_hooks};
 use incus::instance::{self, InstancePost};
 
 use super::Restic;
-use crate::app::rollout::execute;
 use crate::error::{Error, RolloutError};
 use crate::logs::lxc;
+use crate::workload;
 
 impl Restic<'_> {
     pub(super) async fn create_with_share(
@@ -25,7 +25,7 @@ impl Restic<'_> {
         // After a failed start, Incus would delete an ephemeral container, and with it the log that has the cause.
         (post.start, post.ephemeral) = (false, false);
         self.create(&post, member).await?;
-        if let Err(error) = execute::start(self.fence, name).await {
+        if let Err(error) = workload::start(self.fence, name).await {
             let log = lxc::of_start(cluster, name, Kind::Container).await;
             let cause = failure::explain_one(share, &log.unwrap_or_default());
             return Err(cause.map_or(error, |cause| {

@@ -16,18 +16,16 @@ use domain_workloads::root_disk::Settings;
 use incus::instance::{self, InstancePost, Source};
 use tokio::time::{Instant, sleep};
 
-use crate::app::rollout::execute;
-use crate::app::volume::Location;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, on};
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::health::{self, ProbeTarget};
-use crate::hosts;
 use crate::protection::fetch;
 use crate::protection::restic::{Container, Restic};
-use crate::root_disk;
-use crate::volume_copy::on;
+use crate::rollout::execute;
+use crate::volume::{Location, root_disk};
+use crate::{hosts, logs};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -247,11 +245,11 @@ impl Candidate {
     async fn last_output(&self, cluster: &Cluster) -> String {
         let request = instance::console_log(&cluster.project, &self.app.instance);
         let console = cluster.client.send(request).await.unwrap_or_default();
-        let current = execute::tail(&redact(&console, &self.app.context.secrets));
+        let current = logs::tail(&redact(&console, &self.app.context.secrets));
         if self.sighting == Sighting::Exited && !current.is_empty() {
             current
         } else {
-            execute::tail(&format!("{}\n{current}", self.earlier_output))
+            logs::tail(&format!("{}\n{current}", self.earlier_output))
         }
     }
 }

@@ -12,8 +12,8 @@ use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
-use crate::protection::{record, snapshot};
-use crate::{moves, store};
+use crate::protection::{moves, record, snapshot};
+use crate::store;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 

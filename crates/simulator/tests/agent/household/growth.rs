@@ -6,9 +6,9 @@ use domain_protection::duty::Duty;
 use domain_protection::moves::Request;
 use domain_spec::app::{AppSpec, AppType};
 use domain_spec::protection::Failover;
-use reconcile::moves;
 use reconcile::observe::stored;
-use reconcile::protection::{self, catalog, restore};
+use reconcile::protection;
+use reconcile::protection::{catalog, moves, restore};
 use reconcile::recovery::{self, Answer};
 use tokio::time::sleep;
 

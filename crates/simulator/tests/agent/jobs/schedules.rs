@@ -1,7 +1,7 @@
 //! Tests the runs that the agent makes.
 
 use domain_fleet::job::record::Outcome;
-use reconcile::context::clock;
+use reconcile::clock;
 use tokio::time::sleep;
 
 use crate::fixtures::jobs::{job, scheduled};

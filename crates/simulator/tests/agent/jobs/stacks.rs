@@ -6,7 +6,7 @@ use domain_fleet::unit::Unit;
 use domain_protection::moves::Request;
 use domain_spec::protection::{Failover, Protection, Standby};
 use domain_workloads::power::Action;
-use reconcile::moves;
+use reconcile::protection::moves;
 use simulator::server::{Driver, Fate};
 use tokio::time::{Instant, sleep};
 

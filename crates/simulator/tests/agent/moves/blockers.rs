@@ -3,7 +3,7 @@
 use super::{db, move_to, pinned, request, with_db_on_m1, with_writes};
 use crate::site::seconds;
 use domain_protection::moves::Request;
-use reconcile::moves;
+use reconcile::protection::moves;
 use serde_json::json;
 use simulator::server::Fate;
 use tokio::time::sleep;

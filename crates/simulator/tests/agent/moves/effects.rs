@@ -4,8 +4,8 @@ use domain_automation::maintenance::MemberWork;
 use domain_fleet::interruption;
 use domain_protection::moves::{RestoreOptions, describe_declared};
 use domain_workloads::power::Action;
-use reconcile::observe::snapshot;
 use reconcile::protection::{catalog, restore};
+use reconcile::snapshot;
 
 use super::*;
 use crate::fixtures::jobs;

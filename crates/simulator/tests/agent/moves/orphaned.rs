@@ -2,8 +2,7 @@
 
 use domain_fleet::moves::Phase;
 use domain_protection::moves::RestoreOptions;
-use reconcile::moves;
-use reconcile::protection::{catalog, restore};
+use reconcile::protection::{catalog, moves, restore};
 use serde_json::Value;
 use tokio::sync::Notify;
 use tokio::time::sleep;

@@ -1,7 +1,7 @@
 //! Tests the evacuation of a member whose app has an automatic failover, and no `allow_stop`.
 
 use domain_automation::maintenance::left_by_evacuation;
-use reconcile::moves::{away_from, movable};
+use reconcile::protection::moves::{away_from, movable};
 use serde_json::json;
 
 use super::*;

@@ -7,7 +7,7 @@ use domain_spec::app::AppType::{GenericExclusive, GenericStateless};
 use domain_spec::app::{AppSpec, Placement};
 use domain_workloads::power::Action;
 use reconcile::app::power;
-use reconcile::observe::snapshot;
+use reconcile::snapshot;
 use serde_json::json;
 use simulator::server::{Driver, Fate};
 use tokio::time::sleep;

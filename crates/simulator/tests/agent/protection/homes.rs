@@ -5,7 +5,7 @@ use domain_protection::rescue::Request;
 use domain_spec::app::AppType::{GenericExclusive, GenericStateless};
 use domain_spec::app::Replicas;
 use reconcile::member::evacuation;
-use reconcile::moves::home;
+use reconcile::protection::moves::home;
 use reconcile::protection::rescue;
 use serde_json::json;
 

@@ -5,7 +5,7 @@ use domain_fleet::moves::Phase;
 use domain_protection::moves::Request;
 use futures_util::future::LocalBoxFuture;
 use reconcile::error::Error;
-use reconcile::moves::{self, Activity};
+use reconcile::protection::moves::{self, Activity};
 use reconcile::reboot;
 use simulator::server::{Driver, Fate};
 use tokio::sync::Notify;

@@ -2,7 +2,7 @@
 
 use domain_automation::agent::report::AppState;
 use domain_fleet::data::point::PointKind;
-use reconcile::observe::snapshot;
+use reconcile::snapshot;
 use serde_json::json;
 use simulator::server::{Driver, Fate};
 use tokio::time::sleep;

@@ -6,7 +6,7 @@ use domain_fleet::data::point::PointKind;
 use domain_fleet::store::hold::Hold;
 use domain_fleet::store::record::Record as _;
 use domain_fleet::store::rollout_record::RolloutRecord;
-use reconcile::observe::snapshot;
+use reconcile::snapshot;
 use serde_json::{Value, json};
 use simulator::server::Driver;
 use tokio::time::sleep;

@@ -3,8 +3,7 @@
 use domain_fleet::data::point::PointKind;
 use domain_fleet::moves::Phase;
 use domain_protection::moves::RestoreOptions;
-use reconcile::moves;
-use reconcile::protection::restore;
+use reconcile::protection::{moves, restore};
 use serde_json::Value;
 use simulator::server::Driver;
 use tokio::time::{sleep, timeout};

@@ -6,7 +6,7 @@ use domain_fleet::unit::Unit;
 use domain_spec::app::AppSpec;
 use domain_spec::app::AppType::{GenericExclusive, GenericStateless};
 use domain_spec::protection::{Protection, Standby};
-use reconcile::context::clock;
+use reconcile::clock;
 use simulator::server::{Driver, Fate};
 use tokio::time::sleep;
 

@@ -4,9 +4,9 @@ use domain_fleet::store::Progress;
 use domain_spec::app::AppSpec;
 use domain_workloads::rollout::Inputs;
 use domain_workloads::rollout::phase::{self, Phase};
-use reconcile::app::App;
+use reconcile::clock;
 use reconcile::cluster::Cluster;
-use reconcile::context::clock;
+use reconcile::rollout::revision::App;
 use tfplugin::{Applied, Diagnostic, Value};
 
 use super::super::private::Private;

@@ -1,0 +1,181 @@
+//! The phases of a move that unlock the entries, and roll the apps out on the member that has the live data.
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+
+use domain_fleet::moves::MoveRecord;
+use domain_fleet::moves::lock::Starter;
+use domain_fleet::observation::Status;
+use domain_fleet::site::Site;
+use domain_fleet::store::rollout_record::RolloutRecord;
+use domain_fleet::unit::Unit;
+use domain_workloads::rollout::PROBE_INTERVAL;
+use domain_workloads::rollout::policy::Scope;
+use futures_util::FutureExt as _;
+use futures_util::future::join_all;
+use tokio::sync::watch;
+use tokio::time::sleep;
+use tracing::Instrument as _;
+
+use super::mover::Mover;
+use crate::context::retry::retry_transient;
+use crate::error::{Error, StoreError};
+use crate::observe::facts;
+use crate::protection::moves::RolloutError;
+use crate::rollout::resume::resume_with_known_facts;
+use crate::{observe, store};
+
+/// The longest pause between two looks at a starting app. One slow list must not delay the next app for long.
+const MAX_PAUSE: Duration = PROBE_INTERVAL.saturating_mul(5);
+
+/// The rollouts of a move take the pools, networks and profiles from a read that is at most this old.
+const MAX_FACTS_AGE: Duration = Duration::from_secs(10);
+
+/// How often a person's process begins the rollout of an app while another process writes its records.
+const ATTEMPTS: usize = 10;
+
+impl Mover<'_> {
+    /// Starts the apps. Pauses the move if they have lost their volumes, before or meanwhile.
+    pub(super) async fn start(&self, checked: Option<Site>) -> Result<(), Error> {
+        let site = self.with_data(self.site_unless(checked).await?)?;
+        let started = self.start_apps(&site).await;
+        self.site_with_data().await?;
+        started.and_then(|()| {
+            self.record
+                .check_home(&site.members)
+                .map_err(Error::refused)
+        })
+    }
+
+    /// Reads the site, and fails if only the old volumes still have the data.
+    pub(super) async fn site_with_data(&self) -> Result<Site, Error> {
+        self.with_data(self.site().await?)
+    }
+
+    fn with_data(&self, site: Site) -> Result<Site, Error> {
+        self.record
+            .check_not_stranded(&site)
+            .map_err(RolloutError::MoveStranded)?;
+        Ok(site)
+    }
+
+    /// Starts each app once the app before it is healthy, because it may need that app.
+    async fn start_apps(&self, site: &Site) -> Result<(), Error> {
+        let (cluster, fleet) = (&self.context.cluster, &site.fleet);
+        let starter = self.record.starter(site);
+        if let Unit::Stack(name) = &self.record.unit
+            && let Some(entry) = fleet.stack(name).filter(|entry| entry.is_locked())
+        {
+            self.fence().check_now().await?;
+            store::publish(cluster, name, &entry.settled_on(self.record.home())).await?;
+        }
+        // The units of one failover share these facts. After an error, each rollout reads them again.
+        facts::refresh(cluster, MAX_FACTS_AGE).await;
+        let apps = self.record.unit.apps(fleet);
+        let turn = &watch::Sender::new(0);
+        let start = |index: usize| {
+            let (app, is_last) = (&apps[index], index + 1 == apps.len());
+            let pass_turn = move || turn.send_modify(|turn| *turn = (index + 1).max(*turn));
+            async move {
+                let _ = turn.subscribe().wait_for(|turn| *turn >= index).await;
+                let mut rollout = Box::pin(self.take_over_app(app, starter));
+                let result = tokio::select! {
+                    biased;
+                    result = &mut rollout => result,
+                    () = self.until_healthy(app), if !is_last => {
+                        pass_turn();
+                        rollout.await
+                    }
+                };
+                pass_turn();
+                result
+            }
+        };
+        join_all((0..apps.len()).map(start))
+            .await
+            .into_iter()
+            .collect()
+    }
+
+    /// Starts an app. The process from which a person has taken the move may still roll it out, and win a record. That
+    /// process ends at the first record that it loses, so the owner of the move tries again.
+    async fn take_over_app(&self, app: &str, starter: Starter) -> Result<(), Error> {
+        for _ in 1..ATTEMPTS {
+            match Box::pin(self.start_app(app, starter)).await {
+                Err(Error::Store(StoreError::RecordTaken { .. }))
+                    if self.context.agent().is_none() =>
+                {
+                    self.fence().check_now().await?;
+                }
+                result => return result,
+            }
+        }
+        Box::pin(self.start_app(app, starter)).await
+    }
+
+    async fn start_app(&self, app: &str, starter: Starter) -> Result<(), Error> {
+        let cluster = &self.context.cluster;
+        let mut record = retry_transient(|| store::read_fleet(cluster))
+            .await?
+            .app(app);
+        if let Some(entry) = record.entry.as_mut().filter(|entry| entry.is_locked()) {
+            *entry = self.record.unlocked(app, entry, starter);
+            self.fence().check_now().await?;
+            store::publish(cluster, app, entry).await?;
+        } else if !MoveRecord::must_roll_out(&record) {
+            return Ok(());
+        }
+        if starter == Starter::Agent {
+            return Ok(());
+        }
+        resume_with_known_facts(&self.context, app, &record, Scope::Declared)
+            .instrument(tracing::error_span!("app", name = %app))
+            .boxed()
+            .await?;
+        // The agent skips a workload on a member that doesn't answer, and reports no error.
+        if MoveRecord::must_roll_out(
+            &retry_transient(|| store::read_fleet(cluster))
+                .await?
+                .app(app),
+        ) {
+            return Err(RolloutError::MoveWaits {
+                app: app.to_owned(),
+                member: self.record.home().to_owned(),
+            }
+            .into());
+        }
+        Ok(())
+    }
+
+    /// Waits until a workload of `app` on the member with the live data has passed a health check, or keeps exiting. In
+    /// that case it may need an app that starts after it.
+    async fn until_healthy(&self, app: &str) {
+        let mut starts = BTreeSet::new();
+        let mut pause = PROBE_INTERVAL;
+        // An old workload and the first start account for two start times.
+        while starts.len() <= 2 {
+            sleep(pause).await;
+            pause = PROBE_INTERVAL;
+            let Ok(listing) = observe::list(&self.context.cluster).await else {
+                continue;
+            };
+            let mut workloads = listing.of_app(app, &RolloutRecord::default()).workloads;
+            workloads.retain(|one| {
+                one.ever_started && one.member.as_deref() == Some(self.record.home())
+            });
+            if workloads
+                .iter()
+                .any(|one| one.status == Status::Running && one.healthy_since.is_some())
+            {
+                return;
+            }
+            // The next app waits, so don't add a whole interval to that of the health check.
+            if workloads.iter().any(|one| one.status == Status::Running) {
+                pause = PROBE_INTERVAL / 4;
+            }
+            // Leave a busy Incus time for the rollout.
+            pause = (listing.latency * 2).clamp(pause, MAX_PAUSE);
+            starts.extend(workloads.into_iter().map(|one| one.started_at));
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! Cleans up on a member that has returned after a failover: deletes the old workloads, and keeps their data.
+
+use core::time::Duration;
+
+use domain_fleet::observation::{Observation, Power};
+use domain_fleet::store::Progress;
+use domain_fleet::store::history::EventKind;
+use domain_fleet::unit::Unit;
+use domain_workloads::service::routes;
+
+use super::record;
+use crate::context::Context;
+use crate::context::fence::Fence;
+use crate::error::Error;
+use crate::protection::moves;
+use crate::store::history;
+use crate::volume::copies;
+use crate::{observe, service, workload};
+
+pub(crate) async fn run(context: &Context, unit: &Unit) -> Result<(), Error> {
+    let (cluster, fence) = (&context.cluster, &Fence::new(context));
+    let site = moves::site(cluster, unit).await?;
+    let returned = site
+        .fleet
+        .data_of(unit)
+        .map(|record| Vec::from_iter(record.returned(&site.members).cloned()));
+    for stale in returned.unwrap_or_default() {
+        let event = |kind, text: String| context.author().event(kind, unit.to_string(), text);
+        for instance in &observe::list(cluster).await?.instances {
+            if !stale
+                .workloads
+                .values()
+                .any(|names| names.contains(&instance.name))
+            {
+                continue;
+            }
+            if instance.power == Power::Running {
+                let text = format!(
+                    "its old workload {} was running on {} after the failover",
+                    instance.name, stale.member
+                );
+                history::add(
+                    cluster,
+                    event(EventKind::Failure, text)
+                        .because("what it has written is only in the rescue volume"),
+                )
+                .await;
+            }
+            workload::delete(fence, &instance.name, Duration::ZERO).await?;
+        }
+        // A delete whose answer was lost counts as done.
+        if observe::has_any(
+            cluster,
+            &Vec::from_iter(stale.workloads.values().flatten().cloned()),
+        )
+        .await?
+        {
+            return Err(Error::refused(format!(
+                "an old workload still exists on {}",
+                stale.member
+            )));
+        }
+        for app in stale.workloads.keys() {
+            if site.fleet.app(app).progress() == Progress::Gone {
+                delete_service(fence, app).await?;
+            }
+        }
+        if !site.fleet.jobs.is_empty() {
+            crate::job::delete_leftovers(context).await?;
+        }
+        for rename in stale.renames(unit, &site) {
+            copies::rename(fence, &rename).await?;
+            let text = format!(
+                "keeps its old data as {}/{} on {}",
+                rename.volume.pool, rename.name, stale.member
+            );
+            history::add(cluster, event(EventKind::Restore, text)).await;
+        }
+        record::update(context, unit, |record| {
+            record.stale.retain(|other| other.id != stale.id)
+        })
+        .await?;
+    }
+    Ok(())
+}
+
+/// Deletes the forwards and the bridge of an app that was destroyed while the member was off.
+async fn delete_service(fence: &Fence<'_>, app: &str) -> Result<(), Error> {
+    let cluster = fence.cluster();
+    let network = service::network(cluster, &*observe::list(cluster).await?).await?;
+    let seen = Observation {
+        service_state: Some(service::of_app(network, &cluster.project, app)),
+        ..Observation::default()
+    };
+    service::forward(fence, app, &routes::removals(&seen), false).await?;
+    service::bridge::delete(cluster, app).await;
+    Ok(())
+}

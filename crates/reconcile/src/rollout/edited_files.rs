@@ -1,0 +1,93 @@
+//! Reads the declared files that an app has edited.
+
+use std::collections::BTreeSet;
+
+use domain_fleet::store::AppRecord;
+use domain_spec::app::file::MAX_FILE_BYTES;
+use domain_spec::app::secret::Secrets;
+use domain_spec::app::{AppSpec, AppType};
+use domain_workloads::edited_files::{Editable, editable, editors};
+use domain_workloads::render::Target;
+use incus::file::{self, Content};
+
+use crate::cluster::Cluster;
+use crate::error::Error;
+use crate::observe::facts;
+use crate::{observe, store};
+
+/// An app may write more than a declaration can hold.
+const MAX_EDITED_BYTES: usize = 16 * MAX_FILE_BYTES;
+
+/// Returns the content of a file, if the app has edited it in the workload `name`.
+pub(crate) async fn read(
+    cluster: &Cluster,
+    name: &str,
+    file: &Editable,
+) -> Result<Option<Vec<u8>>, Error> {
+    let request = file::get(&cluster.project, name, &file.stored).with_size_limit(MAX_EDITED_BYTES);
+    let content = match cluster.client.send(request).await {
+        Err(error) if error.is_not_found() => return Ok(None),
+        answer => answer?.content,
+    };
+    Ok(match content {
+        Content::Regular(bytes) if file.is_edit(&bytes) => Some(bytes.to_vec()),
+        Content::Regular(_) | Content::Link(_) | Content::Folder(_) => None,
+    })
+}
+
+/// Returns the workloads of `spec` that have edited one of its files.
+pub(crate) async fn edited_workloads(
+    cluster: &Cluster,
+    spec: &AppSpec,
+    record: &AppRecord,
+) -> Result<BTreeSet<String>, Error> {
+    let mut names = BTreeSet::new();
+    if spec.files.is_empty() || spec.r#type != AppType::GenericExclusive {
+        return Ok(names);
+    }
+    let target = Target::new(spec, &*facts::known(cluster).await?);
+    let seen = observe::list(cluster)
+        .await?
+        .of_app(&spec.name, &record.work);
+    let secrets = record.secrets_of(spec).cloned().unwrap_or_default();
+    for workload in editors(spec, &seen) {
+        let secrets = secrets.for_place(&workload.place);
+        for file in editable((spec, &secrets), (spec, &secrets), &target) {
+            if read(cluster, &workload.name, &file).await?.is_some() {
+                names.insert(workload.name.clone());
+            }
+        }
+    }
+    Ok(names)
+}
+
+/// Returns the path of each edited file that a change to `spec` would overwrite. `secrets` is `None` if they stay.
+pub async fn overwritten(
+    cluster: &Cluster,
+    spec: &AppSpec,
+    secrets: Option<&Secrets>,
+) -> Result<Vec<String>, Error> {
+    let record = store::read_fleet(cluster).await?.app(&spec.name);
+    let Some(before) = record.last_good().filter(|_| !record.is_destroyed()) else {
+        return Ok(Vec::new());
+    };
+    let target = Target::new(spec, &*facts::known(cluster).await?);
+    let seen = observe::list(cluster)
+        .await?
+        .of_app(&spec.name, &record.work);
+    let old_secrets = record.secrets_of(before).cloned().unwrap_or_default();
+    let mut paths = Vec::new();
+    for workload in editors(before, &seen) {
+        let [old, new] = [&old_secrets, secrets.unwrap_or(&old_secrets)]
+            .map(|secrets| secrets.for_place(&workload.place));
+        for file in editable((before, &old), (spec, &new), &target) {
+            if file.carried_to().is_none()
+                && !paths.contains(&file.path)
+                && read(cluster, &workload.name, &file).await?.is_some()
+            {
+                paths.push(file.path);
+            }
+        }
+    }
+    Ok(paths)
+}

@@ -29,6 +29,7 @@ use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::error::{Error, StoreError};
 use crate::networking::private_network;
+use crate::rollout;
 use crate::rollout::revision::{App, converge, finish};
 use crate::store::{self, AppRecord, hold, run};
 use crate::{clock, observe};

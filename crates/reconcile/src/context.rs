@@ -9,6 +9,7 @@ pub mod nic;
 pub mod retry;
 pub mod tunnels;
 
+use crate::clock;
 use crate::cluster::Cluster;
 use crate::context::acting::Acting;
 use crate::context::dialer::Dialer;

@@ -123,7 +123,7 @@ async fn resolve_local(cluster: &Cluster, reference: &ImageReference) -> Result<
 /// Returns the fingerprints of the images that Incus has cached for other instances, and will expire.
 pub async fn expiring(cluster: &Cluster) -> Result<Vec<String>, Error> {
     let images = cluster
-        .shared::<SingleFlight<Vec<Image>>>()
+        .shared::<SingleFlight<Vec<image::Image>>>()
         .last_or_read(list(cluster))
         .await?;
     let cached = images.iter().filter(|image| image.cached);
@@ -133,7 +133,7 @@ pub async fn expiring(cluster: &Cluster) -> Result<Vec<String>, Error> {
 /// Lists the cluster's images. Concurrent callers share one request.
 pub(crate) async fn all(cluster: &Cluster) -> Result<Arc<Vec<image::Image>>, Error> {
     cluster
-        .shared::<SingleFlight<Vec<Image>>>()
+        .shared::<SingleFlight<Vec<image::Image>>>()
         .read(list(cluster))
         .await
 }

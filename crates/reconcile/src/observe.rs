@@ -86,14 +86,14 @@ pub fn list(cluster: &Cluster) -> BoxFuture<'_, Result<Arc<Listing>, Error>> {
             let (began, ((mut seen, nics, devices), mut machines)) = loop {
                 let (began, (first, answered)) = (Instant::now(), oneshot::channel());
                 let machines = async {
-                    let machines = crate::observe::members::members::machines(cluster).await?;
+                    let machines = members::machines(cluster).await?;
                     let _ = first.send(machines.outages.clone());
                     Ok(machines)
                 };
                 tokio::select! {
                     biased;
                     lists = try_join(instances(cluster), machines) => break (began, lists?),
-                    () = crate::observe::members::members::until_next_outage(cluster, answered) => {}
+                    () = members::until_next_outage(cluster, answered) => {}
                 }
             };
             if !machines.members.is_empty() && moves::may_be_moving(&seen) {
@@ -303,7 +303,7 @@ pub(crate) fn app_volume(pool: &str, volume: volume::Volume) -> Option<(String, 
     let seen = ObservedVolume {
         place,
         size: key("size").and_then(|text| size::parse_size(text)),
-        owner: crate::observe::last_owner_and_mode(&volume.config).0,
+        owner: last_owner_and_mode(&volume.config).0,
         is_new: key(key::NEW).is_some_and(|text| !text.is_empty()),
         is_detached: volume.used_by.is_empty(),
         instance: volume.config.get(carrier::INSTANCE).cloned(),

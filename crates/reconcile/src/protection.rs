@@ -49,7 +49,7 @@ pub fn run<'a>(
         )
         .boxed(),
         Duty::Thaw(expired) => freeze::take_over(context, unit, expired).boxed(),
-        Duty::Retire => returned::run(context, unit).boxed(),
+        Duty::RescueOldData => returned::run(context, unit).boxed(),
         Duty::Copy => record::attempt(
             context,
             unit,

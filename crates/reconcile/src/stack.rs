@@ -36,6 +36,7 @@ use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
+use crate::networking::isolation;
 use crate::observe::facts;
 use crate::protection::lifecycle;
 use crate::rollout::reservation::Reservations;

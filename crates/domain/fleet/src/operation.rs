@@ -36,7 +36,7 @@ pub enum Kind {
     Restore,
     Failover,
     /// The agent cleans up on a member that has returned after a failover.
-    Retire,
+    RescueOldData,
     Copy,
     Backup,
     RestoreTest,

@@ -34,7 +34,7 @@ fn table() -> String {
         Kind::Resume => "abort",
         Kind::Restore => "restore",
         Kind::Failover => "failover",
-        Kind::Retire => "clean-up after a failover",
+        Kind::RescueOldData => "clean-up after a failover",
         Kind::Copy => "copy",
         Kind::Backup => "backup",
         Kind::RestoreTest => "restore test",

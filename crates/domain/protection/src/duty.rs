@@ -21,7 +21,7 @@ pub enum Duty {
     /// Thaws the workloads of a freeze whose holder has ended.
     Thaw(Freeze),
     /// Deletes the old workloads on a member that has returned after a failover, and keeps its data as rescue volumes.
-    Retire,
+    RescueOldData,
     Copy,
     Backup,
     RestoreTest,

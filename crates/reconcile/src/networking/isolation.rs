@@ -21,7 +21,7 @@ use crate::service::bridge;
 struct BridgeLocks(Locks<tokio::sync::RwLock<()>>);
 
 /// Creates the stack's bridge unless it exists. It gets the MTU and the DNS settings of the default profile's bridge.
-pub(super) async fn create_bridge(cluster: &Cluster, stack: &str) -> Result<(), Error> {
+pub(crate) async fn create_bridge(cluster: &Cluster, stack: &str) -> Result<(), Error> {
     let owner = stack_owner(stack);
     if bridge::get(cluster, &owner).await?.is_some() {
         return Ok(());

@@ -79,7 +79,7 @@ impl SharedVolumes {
     }
 
     /// Returns an issue for each volume of `spec` whose name a foreign volume already has.
-    pub(super) fn taken(&self, spec: &StackSpec) -> Vec<Issue> {
+    pub(crate) fn taken(&self, spec: &StackSpec) -> Vec<Issue> {
         let taken = spec.volumes.iter().filter_map(|(volume, declared)| {
             let place = (declared.pool.clone()?, stack::volume_name(&spec.name, volume));
             let (pool, name) = self.foreign.iter().find(|other| **other == place)?;

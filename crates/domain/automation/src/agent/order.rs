@@ -73,7 +73,7 @@ impl Agent {
                     || view.fleet.locked.contains(unit)
                     || view.fleet.data.contains_key(unit)
             }
-            TaskKey::Retire(unit) | TaskKey::Thaw(unit) | TaskKey::Copy(unit) => {
+            TaskKey::RescueOldData(unit) | TaskKey::Thaw(unit) | TaskKey::Copy(unit) => {
                 view.fleet.data.contains_key(unit) || view.fleet.protection(unit).is_some()
             }
             TaskKey::Backup(_)

@@ -222,7 +222,8 @@ fn class(view: &FleetView<'_>, task: &Task, downtime: Downtime) -> Class {
         | Task::CheckNetwork(_)
         | Task::BeginReboot
         | Task::Protect {
-            duty: Duty::Retire, ..
+            duty: Duty::RescueOldData,
+            ..
         } => Class::Repair,
         Task::Protect {
             duty: Duty::Copy | Duty::Backup | Duty::RestoreTest | Duty::Sweep(_),

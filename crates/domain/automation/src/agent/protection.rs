@@ -39,14 +39,19 @@ impl Agent {
             let record = view.fleet.data_of(unit);
             let has_returned =
                 record.is_some_and(|record| record.returned(view.members).next().is_some());
-            let may_retire = || {
-                operation::blocker(view.fleet, Kind::Retire, &[Target::Unit(unit)], view.now)
-                    .is_none()
+            let may_rescue = || {
+                operation::blocker(
+                    view.fleet,
+                    Kind::RescueOldData,
+                    &[Target::Unit(unit)],
+                    view.now,
+                )
+                .is_none()
             };
             tasks.push((
-                TaskKey::Retire(unit.clone()),
+                TaskKey::RescueOldData(unit.clone()),
                 String::new(),
-                (has_returned && may_retire()).then(|| task(Duty::Retire)),
+                (has_returned && may_rescue()).then(|| task(Duty::RescueOldData)),
             ));
             let expired = record
                 .and_then(|record| record.freeze.clone())

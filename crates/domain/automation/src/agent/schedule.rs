@@ -42,7 +42,7 @@ pub enum TaskKey {
     /// The hand-over of the autostart between Incus and the agent.
     Autostart,
     /// The clean-up on a member that has returned after a failover.
-    Retire(Unit),
+    RescueOldData(Unit),
     /// The end of an abandoned freeze.
     Thaw(Unit),
     /// The standby copy of an app's or a stack's data.

@@ -34,7 +34,7 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             | Resume
             | Restore
             | Failover
-            | Retire
+            | RescueOldData
             | Copy
             | Backup
             | RestoreTest
@@ -51,7 +51,7 @@ pub fn rule(kind: Kind, state: State) -> Rule {
         State::Move(Stage::Preparing) => match kind {
             Move | Resume | Restore => TakeOver,
             // The move checks the apps, the volumes and the members again before it stops anything.
-            Apply | Destroy | Sync | Repair | Retire | Removal => Start,
+            Apply | Destroy | Sync | Repair | RescueOldData | Removal => Start,
             Spread
             | Update
             | Failover
@@ -71,7 +71,7 @@ pub fn rule(kind: Kind, state: State) -> Rule {
         State::Move(Stage::Stopping) => match kind {
             Apply | Move | Resume | Restore => TakeOver,
             // A sync runs an apply. A removal refuses a member that has volumes.
-            Sync | Retire | Removal => Start,
+            Sync | RescueOldData | Removal => Start,
             Destroy
             | Repair
             | Spread
@@ -99,7 +99,7 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             | Spread
             | Update
             | Failover
-            | Retire
+            | RescueOldData
             | Copy
             | Backup
             | RestoreTest
@@ -116,7 +116,7 @@ pub fn rule(kind: Kind, state: State) -> Rule {
         State::Move(Stage::Starting) => match kind {
             // The entries are unlocked, but the move must still learn whether the apps work.
             Apply | Move | Resume | Restore => TakeOver,
-            Destroy | Sync | Retire | Removal => Start,
+            Destroy | Sync | RescueOldData | Removal => Start,
             Repair
             | Spread
             | Update
@@ -137,7 +137,7 @@ pub fn rule(kind: Kind, state: State) -> Rule {
         State::Move(Stage::Paused) => match kind {
             // The move may be waiting for the member that has failed.
             Apply | Move | Resume | Restore | Failover => TakeOver,
-            Destroy | Sync | Retire | Removal => Start,
+            Destroy | Sync | RescueOldData | Removal => Start,
             Repair
             | Spread
             | Update
@@ -163,7 +163,7 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             | Destroy
             | Sync
             | Repair
-            | Retire
+            | RescueOldData
             | Copy
             | Backup
             | RestoreTest
@@ -187,7 +187,7 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             | Resume
             | Restore
             | Failover
-            | Retire
+            | RescueOldData
             | Copy
             | Backup
             | RestoreTest
@@ -207,7 +207,7 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             Apply | Destroy | Sync | Repair | Restore | Failover | Stop | Kind::Start | Restart => {
                 TakeOver
             }
-            Resume | Retire | Removal | FileCopy | Job => Start,
+            Resume | RescueOldData | Removal | FileCopy | Job => Start,
             // A freeze or a stop would break the health trial.
             Spread | Update | Move | Copy | Backup | RestoreTest | RollingReboot
             | ScheduledReboot | MemberReboot | ScheduledJob => Wait,
@@ -217,7 +217,7 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             // The apps of a stack share their data, so they take turns.
             Update | Stop | Kind::Start | Restart => Wait,
             // The rollout of an update counts separately.
-            Repair | Spread | Move | Resume | Retire | Copy | Backup | RestoreTest
+            Repair | Spread | Move | Resume | RescueOldData | Copy | Backup | RestoreTest
             | RollingReboot | ScheduledReboot | MemberReboot | Removal | FileCopy | Job
             | ScheduledJob => Start,
         },
@@ -232,7 +232,7 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             | Spread
             | Update
             | Resume
-            | Retire
+            | RescueOldData
             | Backup
             | RestoreTest
             | RollingReboot
@@ -262,7 +262,7 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             | Resume
             | Restore
             | Failover
-            | Retire
+            | RescueOldData
             | Copy
             | RestoreTest
             | RollingReboot
@@ -288,7 +288,7 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             | Resume
             | Restore
             | Failover
-            | Retire
+            | RescueOldData
             | Copy
             | Backup
             | RestoreTest
@@ -314,7 +314,7 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             | Resume
             | Restore
             | Failover
-            | Retire
+            | RescueOldData
             | Copy
             | Backup
             | RestoreTest
@@ -343,7 +343,7 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             | Job
             | ScheduledJob => Wait,
             // These bring apps back. The agent changes nothing on the rebooting member.
-            Repair | Resume | Failover | Retire | FileCopy => Start,
+            Repair | Resume | Failover | RescueOldData | FileCopy => Start,
             // A destroy can be repeated, and a sync runs an apply. `State::RollingReboot` decides about further reboots.
             Destroy | Sync | RollingReboot | ScheduledReboot | MemberReboot => Start,
         },
@@ -355,7 +355,7 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             | Move
             | Resume
             | Restore
-            | Retire
+            | RescueOldData
             | Copy
             | Backup
             | RestoreTest
@@ -372,9 +372,9 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             Kind::Start => TakeOver,
             Spread | Update | Restart => Wait,
             // The app stays off through all of these.
-            Apply | Destroy | Sync | Repair | Move | Resume | Restore | Failover | Retire
-            | Copy | Backup | RestoreTest | RollingReboot | ScheduledReboot | MemberReboot
-            | Removal | Stop | FileCopy | Job | ScheduledJob => Start,
+            Apply | Destroy | Sync | Repair | Move | Resume | Restore | Failover
+            | RescueOldData | Copy | Backup | RestoreTest | RollingReboot | ScheduledReboot
+            | MemberReboot | Removal | Stop | FileCopy | Job | ScheduledJob => Start,
         },
         State::Job => match kind {
             // These would stop the job, or take its volumes away.
@@ -386,7 +386,7 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             | Repair
             | Resume
             | Failover
-            | Retire
+            | RescueOldData
             | Copy
             | Backup
             | RestoreTest
@@ -408,7 +408,7 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             | Resume
             | Restore
             | Failover
-            | Retire
+            | RescueOldData
             | Copy
             | Backup
             | RestoreTest

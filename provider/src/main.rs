@@ -13,7 +13,6 @@ mod ephemeral;
 mod functions;
 mod resources;
 
-mod first_plan;
 mod given;
 mod image_cache;
 mod keys;

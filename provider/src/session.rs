@@ -12,8 +12,8 @@ use reconcile::observe::snapshot::{self, Snapshot};
 use tfplugin::Diagnostic;
 
 use crate::diagnose::{self, UnresponsiveReason};
-use crate::first_plan::FirstPlan;
 use crate::image_cache::ImageCache;
+use crate::resources::warnings::first_plan::FirstPlan;
 
 #[derive(Default)]
 pub(crate) struct Session {
@@ -28,7 +28,7 @@ pub(crate) struct Session {
     pub(crate) stacks: crate::resources::PlannedStacks,
     pub(crate) networks: crate::resources::PlannedNetworks,
     pub(crate) planned_members: crate::resources::PlannedMembers,
-    pub(crate) in_state: crate::resources::creates::UnitsInState,
+    pub(crate) in_state: crate::resources::warnings::creates::UnitsInState,
     pub(crate) strict: crate::strict::Strict,
     told: Mutex<BTreeSet<String>>,
 }

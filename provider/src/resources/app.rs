@@ -2,28 +2,20 @@
 //! The rollout decisions are in the domain crate.
 
 mod addresses;
-mod agent;
 mod before_plan;
 mod change;
-mod data_checks;
 pub(super) mod defaults;
-mod disk_image;
-mod first_stop;
-mod guest;
+pub(super) mod disk_image;
 mod import;
 pub(super) mod model;
-mod peers;
 mod plan;
-mod plan_checks;
-mod planned;
+pub(super) mod planned;
 mod private;
-mod reachability;
 mod refresh;
-mod refusals;
-mod root_disk;
+pub(super) mod root_disk;
 pub(super) mod schema;
-mod service;
 mod state;
+mod successor;
 mod takeover;
 
 use std::mem;
@@ -38,10 +30,13 @@ use tfplugin::{
 
 use super::deposed::Deposed;
 use super::unfinished::Unfinished;
-use super::{creates, standby};
+use super::warnings::{
+    agent, creates, data_checks, first_plan, first_stop, guest, image_home, interruptions,
+    networking, peers, plan_checks, protection, reachability, refusals, service, standby,
+};
 use crate::resources::private_state::cluster_in_fields;
 use crate::session::{NoCluster, Session};
-use crate::{diagnose, first_plan, strict};
+use crate::{diagnose, strict};
 
 pub(crate) struct App {
     session: Arc<Session>,
@@ -121,8 +116,8 @@ impl Resource for App {
 
     async fn check_unchanged(&self, config: &Value, prior: &Value, _call: &Call) -> Diagnostics {
         let config = &defaults::fill(config, prior);
-        let mut found = super::image_home::of_app(&self.session, config).await;
-        found.extend(super::networking::check_unchanged(&self.session, config).await);
+        let mut found = image_home::of_app(&self.session, config).await;
+        found.extend(networking::check_unchanged(&self.session, config).await);
         found.extend(strict::consent::leftover_warning(config));
         found
     }
@@ -151,7 +146,7 @@ impl Resource for App {
             .check_plan(&self.session, &self.planned, config, prior);
         let of_change = plan_checks::check(&self.session, spec.as_ref(), config, prior);
         let of_stack = self.session.stacks.check_in_cluster(&self.session, config);
-        let of_data = super::protection::check_app_plan(
+        let of_data = protection::check_app_plan(
             &self.session,
             spec.as_ref(),
             model::declared(prior).spec().ok(),
@@ -178,11 +173,9 @@ impl Resource for App {
             let name = prior.attr("name").as_str().map(str::to_owned);
             let members = [prior, config].map(|object| object.attr("placement").attr("member"));
             let unit = name.map(Unit::App);
-            Diagnostics::from_iter(
-                super::interruptions::of_move(&self.session, unit, members).await,
-            )
+            Diagnostics::from_iter(interruptions::of_move(&self.session, unit, members).await)
         };
-        let of_networks = Box::pin(super::networking::check_plan(&self.session, config, prior));
+        let of_networks = Box::pin(networking::check_plan(&self.session, config, prior));
         let of_peers = Box::pin(peers::check(&self.session, &self.planned, config, prior));
         let of_guest = guest::check_plan(&self.session, spec.as_ref(), config, prior);
         let all = async {
@@ -262,7 +255,7 @@ impl Resource for App {
         {
             Ok(cluster) => {
                 self.session.about_to_write().await;
-                let refusals = refusals::of_successor(
+                let refusals = successor::of_successor(
                     &self.session,
                     &self.planned,
                     &request.prior,
@@ -312,8 +305,8 @@ impl App {
         self.deposed.record(plan);
         self.session.in_state.add(Unit::App, plan.prior);
         plan::plan(plan, is_isolated);
-        refusals::note_successor(&self.session, plan);
-        refusals::note_rename(&self.session, plan, renamed);
+        successor::note_successor(&self.session, plan);
+        successor::note_rename(&self.session, plan, renamed);
         if plan.attr_changed("image") {
             plan.diagnostics
                 .extend(diagnose::plain_http(plan.config.attr("image")));
@@ -341,7 +334,7 @@ impl App {
                 refusals.extend(
                     self.planned
                         .check_successor(&request.config)
-                        .map(refusals::of_renamed_resource),
+                        .map(successor::of_renamed_resource),
                 );
                 if refusals.has_errors() {
                     return strict::refused(Value::Null, Vec::new(), refusals);

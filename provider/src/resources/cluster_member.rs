@@ -3,12 +3,11 @@
 
 mod change;
 mod lockout;
-mod model;
+pub(super) mod model;
 mod os;
 mod pending;
 mod plan;
-mod plan_warnings;
-mod private;
+pub(super) mod private;
 mod schema;
 mod state;
 
@@ -25,14 +24,13 @@ use tfplugin::{
     Plan, ReadRequest, ReadState, Resource, Schema, UpdateRequest, Value,
 };
 
-use super::interruptions;
+use super::warnings::interruptions;
+use super::warnings::members::MemberPlanTracker;
 use crate::diagnose::{self, UnresponsiveReason};
 use crate::resources::private_state::cluster_in_fields;
 use crate::session::{NoCluster, Session};
 use change::ChangeContext;
 use model::name;
-
-pub(crate) use plan_warnings::MemberPlanTracker;
 
 pub(crate) struct ClusterMember {
     session: Arc<Session>,

@@ -18,6 +18,7 @@ use tfplugin::{
     Plan, ReadRequest, ReadState, Resource, Schema, Severity, UpdateRequest, Value,
 };
 
+use super::warnings::{image_home, networking, standby};
 use crate::diagnose;
 use crate::session::{NoCluster, Session};
 use model::{Private, name_of};
@@ -109,7 +110,7 @@ impl Resource for Job {
     }
 
     async fn check_plan(&self, config: &Value, prior: &Value, _call: &Call) -> Diagnostics {
-        let mut found = super::networking::check_plan(&self.session, config, prior).await;
+        let mut found = networking::check_plan(&self.session, config, prior).await;
         found.extend(
             self.session
                 .stacks
@@ -120,9 +121,9 @@ impl Resource for Job {
             .spec()
             .ok();
         if let Some(container) = spec.as_ref().and_then(|spec| spec.container()) {
-            found.extend(super::standby::check_app(&self.session, container, &[]).await);
+            found.extend(standby::check_app(&self.session, container, &[]).await);
             if !prior.is_null() {
-                found.extend(super::image_home::of_job(&self.session, container, config).await);
+                found.extend(image_home::of_job(&self.session, container, config).await);
             }
         }
         found

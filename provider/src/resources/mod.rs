@@ -2,39 +2,34 @@
 
 mod app;
 mod cluster_member;
-pub(crate) mod creates;
 mod deposed;
 mod devices;
-mod image_home;
 mod instance;
-mod interruptions;
 mod job;
-mod lost_volumes;
 mod network;
-mod networking;
 mod private_network;
 mod private_state;
 mod protection;
-pub(crate) mod secret_check;
 mod seed;
 mod share;
 mod stack;
-mod standby;
 mod trust;
 mod unfinished;
+pub(crate) mod warnings;
 
 pub(crate) use app::App;
-pub(crate) use cluster_member::{ClusterMember, MemberPlanTracker};
+pub(crate) use cluster_member::ClusterMember;
 pub(crate) use devices::{Device, DeviceApp, NatsServer, RecordResource};
 pub(crate) use instance::Instance;
 pub(crate) use job::Job;
 pub(crate) use network::Network;
-pub(crate) use networking::PlannedNetworks;
 pub(crate) use private_network::PrivateNetwork;
-pub(crate) use protection::PlannedMembers;
 pub(crate) use seed::{Outputs, Seed};
 pub(crate) use stack::{PlannedStacks, Stack};
 pub(crate) use trust::Trust;
+pub(crate) use warnings::members::MemberPlanTracker;
+pub(crate) use warnings::networking::PlannedNetworks;
+pub(crate) use warnings::protection::PlannedMembers;
 
 #[cfg(test)]
 mod tests {

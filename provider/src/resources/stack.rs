@@ -24,8 +24,8 @@ use tfplugin::{
 };
 
 use super::deposed::Deposed;
-use super::lost_volumes;
 use super::unfinished::Unfinished;
+use super::warnings::{self, creates, interruptions, lost_volumes, protection, standby};
 use crate::session::{NoCluster, Session};
 use crate::{diagnose, strict};
 use model::{Private, RefreshedStack, name_of};
@@ -123,7 +123,7 @@ impl Resource for Stack {
         if let Some(before) = before
             .as_ref()
             .filter(|before| is_renamed || !before.volumes.is_empty())
-            && let Some((_, look)) = super::protection::look(&self.session).await
+            && let Some((_, look)) = warnings::look(&self.session).await
         {
             warnings = lost::warnings(
                 &look.fleet,
@@ -141,7 +141,7 @@ impl Resource for Stack {
                     .values()
                     .map(|volume| volume.pool.clone())
                     .collect();
-                super::protection::check_plan(
+                protection::check_plan(
                     &self.session,
                     &Unit::Stack(spec.name.clone()),
                     &spec.protection,
@@ -152,20 +152,19 @@ impl Resource for Stack {
             _ => Diagnostics::new(),
         };
         if let Ok(spec) = model::declared(config).spec() {
-            diagnostics.extend(super::standby::check_stack(&self.session, &spec).await);
+            diagnostics.extend(standby::check_stack(&self.session, &spec).await);
         }
-        diagnostics
-            .extend(super::standby::warnings(&self.session, Unit::Stack, config, prior).await);
+        diagnostics.extend(standby::warnings(&self.session, Unit::Stack, config, prior).await);
         let unit = prior
             .attr("name")
             .as_str()
             .map(str::to_owned)
             .map(Unit::Stack);
         let members = [prior.attr("member"), config.attr("member")];
-        diagnostics.extend(super::interruptions::of_move(&self.session, unit, members).await);
+        diagnostics.extend(interruptions::of_move(&self.session, unit, members).await);
         diagnostics.extend(diagnose::warnings(&warnings));
         if prior.is_null() {
-            diagnostics.extend(super::creates::check(&self.session, Unit::Stack, config).await);
+            diagnostics.extend(creates::check(&self.session, Unit::Stack, config).await);
         }
         if self.session.first_plan.has_ended() {
             return diagnostics;

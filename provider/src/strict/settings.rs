@@ -12,7 +12,7 @@ use tfplugin::{
 };
 
 use super::{Rule, announce, refused, replacement};
-use crate::resources::secret_check;
+use crate::resources::warnings::secret_check;
 use crate::session::Session;
 
 /// The guarded resources, each with a computed attribute that others rarely use.

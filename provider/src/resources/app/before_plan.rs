@@ -8,10 +8,10 @@ use tfplugin::Value;
 use tokio::time::timeout;
 
 use super::model::declared;
-use super::plan_checks::TIME_LIMIT;
 use super::private::Private;
 use crate::image_cache::{LookupResult, is_missing};
-use crate::resources::protection;
+use crate::resources::warnings;
+use crate::resources::warnings::plan_checks::TIME_LIMIT;
 use crate::session::Session;
 
 pub(super) async fn complete(
@@ -23,7 +23,7 @@ pub(super) async fn complete(
     let name = prior.attr("name").as_str().unwrap_or_default();
     // `tofu destroy` refreshes in another process.
     let look = if config.is_null() {
-        protection::look(session).await.map(|(_, look)| look)
+        warnings::look(session).await.map(|(_, look)| look)
     } else {
         session.last_look().await
     };

@@ -29,7 +29,7 @@ pub(super) fn attributes() -> [Attribute; 3] {
 }
 
 /// Warns if the file of a newly declared image is missing. Another resource may still create it.
-pub(super) fn check_plan(config: &Value, prior: &Value) -> Option<Diagnostic> {
+pub(crate) fn check_plan(config: &Value, prior: &Value) -> Option<Diagnostic> {
     let image = declared(config).disk_image()?;
     let Source::File(path) = &image.source else {
         return None;

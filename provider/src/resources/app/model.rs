@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use domain_fleet::data::renames::Layout;
 use domain_spec::agent::receiver::DeclaredReceiver;
 use domain_spec::agent::window::DeclaredWindow;
 use domain_spec::agent::{AgentSettings, DeclaredAgentSettings};
@@ -12,6 +13,7 @@ use domain_spec::app::declared::{
     DeclaredService, DeclaredTcp, DeclaredTmpfs, DeclaredVolume, DeclaredWorkload,
 };
 use domain_spec::app::noun::Noun;
+use domain_spec::app::root_disk::ROOT_DISK;
 use domain_spec::app::secret::{Secret, SecretMap, Secrets};
 use domain_spec::value::given::Given;
 use tfplugin::Value;
@@ -309,4 +311,36 @@ fn check(check: &Value) -> DeclaredCheck {
             path: text(file.attr("path")),
         }),
     }
+}
+
+/// Reads the object directly, because other values of a declaration are often unknown. `None` if one of these is.
+pub(in crate::resources) fn layout(object: &Value) -> Option<Layout> {
+    let text = |value: &Value| (!value.is_unknown()).then(|| value.as_str().map(str::to_owned));
+    let volumes = Some(object.attr("volumes")).filter(|volumes| !volumes.is_unknown())?;
+    let volume = |(key, volume): (&String, &Value)| {
+        Some((
+            key.clone(),
+            (
+                text(volume.attr("path"))??,
+                text(volume.attr("from_stack"))?,
+            ),
+        ))
+    };
+    let keeps_disk = object.attr(ROOT_DISK).attr("keep").as_bool() == Some(true);
+    let disk = keeps_disk.then(|| (ROOT_DISK.to_owned(), ("/".to_owned(), None)));
+    Some(Layout {
+        app: text(object.attr("name"))??,
+        stack: text(object.attr("stack"))?,
+        has_one_replica: object
+            .attr("replicas")
+            .as_str()
+            .is_none_or(|count| count == "1"),
+        volumes: volumes
+            .as_map()
+            .into_iter()
+            .flatten()
+            .map(volume)
+            .chain(disk.map(Some))
+            .collect::<Option<_>>()?,
+    })
 }

@@ -9,17 +9,16 @@ use domain_workloads::service::bridge::Neighbour;
 use domain_workloads::service::check::contends;
 use tfplugin::{Diagnostic, Plan, Value};
 
-use super::data_checks::layout;
-use super::model::declared;
+use super::model::{declared, layout};
 use super::private::Private;
 use crate::activity::Activity;
 use crate::diagnose;
 use crate::strict::consent;
 
 #[derive(Default)]
-pub(super) struct PlannedApps {
+pub(crate) struct PlannedApps {
     /// The refreshes and plans. While one runs, OpenTofu may yet plan another app.
-    pub(super) activity: Activity,
+    pub(crate) activity: Activity,
     apps: Mutex<BTreeMap<String, PlannedApp>>,
     unpaired: Mutex<Unpaired>,
 }
@@ -75,7 +74,7 @@ struct PlannedApp {
 
 impl PlannedApps {
     /// Records the plan of an app. Returns a warning if the plan destroys an app and creates one with the same name.
-    pub(super) fn record(&self, plan: &Plan<'_>, is_isolated: bool) -> Option<Diagnostic> {
+    pub(crate) fn record(&self, plan: &Plan<'_>, is_isolated: bool) -> Option<Diagnostic> {
         let object = if plan.is_destroy() {
             plan.prior
         } else {
@@ -106,7 +105,7 @@ impl PlannedApps {
 
     /// Returns a warning if the plan destroys an app, and creates one with another name and the same volumes. A create
     /// whose `start_without` has the old volumes doesn't count.
-    pub(super) fn check_rename(&self, plan: &Plan<'_>) -> Option<Diagnostic> {
+    pub(crate) fn check_rename(&self, plan: &Plan<'_>) -> Option<Diagnostic> {
         let mut unpaired = self.unpaired();
         let Unpaired {
             created, destroyed, ..
@@ -131,7 +130,7 @@ impl PlannedApps {
     }
 
     /// Waits until OpenTofu has planned a new app that may take the place of `prior`, or plans nothing more.
-    pub(super) async fn wait_for_successor(&self, prior: &Value) {
+    pub(crate) async fn wait_for_successor(&self, prior: &Value) {
         let Some(old) = layout(prior).filter(|old| !old.volumes.is_empty()) else {
             return;
         };
@@ -145,12 +144,12 @@ impl PlannedApps {
         }
     }
 
-    pub(super) fn note_refused_destroy(&self, prior: &Value) {
+    pub(crate) fn note_refused_destroy(&self, prior: &Value) {
         self.unpaired().refused.extend(layout(prior));
     }
 
     /// Returns the warning for a new app in the place of one whose destroy this apply has refused.
-    pub(super) fn check_successor(&self, config: &Value) -> Option<Diagnostic> {
+    pub(crate) fn check_successor(&self, config: &Value) -> Option<Diagnostic> {
         let (new, unpaired) = (Successor::of(config)?, self.unpaired());
         let old = unpaired.refused.iter().find(|old| new.replaces(old))?;
         Some(new.warning(old, false))
@@ -162,7 +161,7 @@ impl PlannedApps {
 
     /// Whether this plan takes from `rival` what `spec` needs. Waits until OpenTofu has planned `rival`. Returns `false`
     /// if it doesn't, or if `rival` needs something of `before` in turn, because each app would wait for the other.
-    pub(super) async fn gives_way(
+    pub(crate) async fn gives_way(
         &self,
         rival: &str,
         spec: &AppSpec,
@@ -183,7 +182,7 @@ impl PlannedApps {
     }
 
     /// Whether this plan has `app`. Waits as long as OpenTofu may yet plan it.
-    pub(super) async fn has(&self, app: &str) -> bool {
+    pub(crate) async fn has(&self, app: &str) -> bool {
         loop {
             let seen = self.activity.progress();
             if self.apps().contains_key(app) {
@@ -196,7 +195,7 @@ impl PlannedApps {
     }
 
     /// Whether this plan leaves `client` in the network of `owner`.
-    pub(super) async fn keeps_client(&self, client: &str, owner: &str) -> bool {
+    pub(crate) async fn keeps_client(&self, client: &str, owner: &str) -> bool {
         let uses_owner = |spec: &AppSpec| spec.networking.network_of.as_deref() == Some(owner);
         self.has(client).await
             && self
@@ -209,7 +208,7 @@ impl PlannedApps {
 
     /// Returns an app with which `app` can't connect without `br_netfilter`. The `published` apps stand in for those that
     /// OpenTofu has not planned yet.
-    pub(super) fn first_blocked(&self, app: &str, published: &[Neighbour]) -> Option<String> {
+    pub(crate) fn first_blocked(&self, app: &str, published: &[Neighbour]) -> Option<String> {
         let apps = self.apps();
         let others = apps.values().filter_map(|other| other.neighbour.as_ref());
         let others = others.chain(
@@ -228,7 +227,7 @@ impl PlannedApps {
     }
 
     /// Returns the planned apps that share a stack with `spec`.
-    pub(super) fn in_stack_of(&self, spec: &AppSpec) -> Vec<AppSpec> {
+    pub(crate) fn in_stack_of(&self, spec: &AppSpec) -> Vec<AppSpec> {
         if spec.stack.is_none() {
             return Vec::new();
         }

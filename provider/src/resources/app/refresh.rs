@@ -17,10 +17,11 @@ use reconcile::store::AppRecord;
 use tfplugin::{Diagnostic, Diagnostics, ReadRequest, ReadState, Value};
 
 use super::private::Private;
-use super::{App, agent, import, model, state};
+use super::{App, import, model, state};
 use crate::diagnose::{self, UnresponsiveReason};
 use crate::image_cache::LookupResult;
 use crate::resources::private_state::cluster_in_fields;
+use crate::resources::warnings::agent;
 use crate::session::NoCluster;
 
 impl App {

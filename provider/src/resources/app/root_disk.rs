@@ -73,7 +73,7 @@ pub(super) fn creation_step(spec: &AppSpec) -> Option<String> {
 }
 
 /// Returns the refusal of strict mode for an exclusive machine that doesn't say whether it keeps its root disk.
-pub(super) fn undeclared(config: &Value) -> Option<Diagnostic> {
+pub(crate) fn undeclared(config: &Value) -> Option<Diagnostic> {
     let spec = model::declared(config).spec().ok()?;
     let is_machine = !spec.image.is_oci();
     (is_machine && spec.r#type == AppType::GenericExclusive && config.attr(ROOT_DISK).is_null()).then(|| {

@@ -40,7 +40,7 @@ impl Changes {
         wanted: ApplyRequest,
     ) -> Result<App, ApplyError> {
         let context = &Context {
-            guest: super::guest::required(&self.session, &wanted),
+            guest: crate::resources::warnings::guest::required(&self.session, &wanted),
             ..context.clone()
         };
         loop {

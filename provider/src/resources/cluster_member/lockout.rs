@@ -4,8 +4,8 @@ use domain_machines::member::claim;
 use tfplugin::{Diagnostic, Value};
 
 use super::model::{name, owner};
-use super::plan_warnings::lockout_warning;
 use super::private;
+use crate::resources::warnings::members::lockout_warning;
 use crate::session::Session;
 use crate::strict::Rule;
 

@@ -65,7 +65,7 @@ pub(super) fn declared(object: &Value) -> Declared {
 }
 
 /// Returns the member's name, or a placeholder while the name is unknown.
-pub(super) fn name(object: &Value) -> &str {
+pub(crate) fn name(object: &Value) -> &str {
     object.attr("name").as_str().unwrap_or("(not known yet)")
 }
 

@@ -29,11 +29,11 @@ fn read(bytes: &[u8]) -> Private {
 }
 
 /// Returns the names of all members as of the last refresh or apply.
-pub(super) fn members(bytes: &[u8]) -> Vec<String> {
+pub(crate) fn members(bytes: &[u8]) -> Vec<String> {
     read(bytes).members
 }
 
-pub(super) fn runs_incusos(bytes: &[u8], member: &str) -> bool {
+pub(crate) fn runs_incusos(bytes: &[u8], member: &str) -> bool {
     read(bytes).incusos.iter().any(|name| name == member)
 }
 

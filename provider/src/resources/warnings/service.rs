@@ -12,9 +12,9 @@ use tfplugin::{Diagnostics, Value};
 use tokio::sync::{Mutex, OnceCell};
 use tokio::time::timeout;
 
-use super::model::declared;
-use super::planned::PlannedApps;
 use crate::diagnose;
+use crate::resources::app::model::declared;
+use crate::resources::app::planned::PlannedApps;
 use crate::session::Session;
 
 /// The timeout for reading the cluster. On a timeout, the plan skips the conflict check and leaves it to the apply.
@@ -22,7 +22,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// State shared by the service checks of one plan.
 #[derive(Default)]
-pub(super) struct ServiceCheck {
+pub(crate) struct ServiceCheck {
     /// Maps each app's planned name to its name in the state. OpenTofu plans a renamed app twice, and passes the old
     /// state only the first time.
     renamed: Mutex<BTreeMap<String, String>>,
@@ -33,7 +33,7 @@ pub(super) struct ServiceCheck {
 
 impl ServiceCheck {
     /// Returns the conflicts of the planned service. Skips the cluster check if the cluster doesn't answer.
-    pub(super) async fn run(
+    pub(crate) async fn run(
         &self,
         session: &Session,
         apps: &PlannedApps,

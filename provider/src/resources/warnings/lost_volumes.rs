@@ -11,7 +11,7 @@ use crate::session::Session;
 use crate::strict::{Rule, consent};
 
 /// `kind` is the variant of [`Unit`] for the resource.
-pub(super) async fn refusals(
+pub(crate) async fn refusals(
     session: &Session,
     kind: fn(String) -> Unit,
     config: &Value,

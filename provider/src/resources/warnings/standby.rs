@@ -14,12 +14,12 @@ use reconcile::observe::snapshot::Snapshot;
 use tfplugin::{Diagnostics, Value};
 use tokio::time::timeout;
 
-use super::protection::{TIME_LIMIT, look};
+use super::{TIME_LIMIT, look};
 use crate::diagnose;
 use crate::session::Session;
 
 /// States the price if this plan turns the automatic failover on. Other attributes may still be unknown.
-pub(super) async fn warnings(
+pub(crate) async fn warnings(
     session: &Session,
     unit: fn(String) -> Unit,
     config: &Value,
@@ -38,7 +38,7 @@ pub(super) async fn warnings(
     diagnose::warnings(&warnings)
 }
 
-pub(super) async fn check_stack(session: &Session, declared: &StackSpec) -> Diagnostics {
+pub(crate) async fn check_stack(session: &Session, declared: &StackSpec) -> Diagnostics {
     if !needs_check(&declared.protection) {
         return Diagnostics::new();
     }
@@ -50,7 +50,7 @@ pub(super) async fn check_stack(session: &Session, declared: &StackSpec) -> Diag
 }
 
 /// `planned` are the other apps of the same stack that this process has planned so far.
-pub(super) async fn check_app(
+pub(crate) async fn check_app(
     session: &Session,
     spec: &AppSpec,
     planned: &[AppSpec],

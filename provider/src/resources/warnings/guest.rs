@@ -8,9 +8,9 @@ use reconcile::cluster::Cluster;
 use reconcile::observe::snapshot::read_basic;
 use tfplugin::{Applied, Call, Diagnostics, Value};
 
-use super::model::declared;
 use super::plan_checks::needs_check;
 use crate::diagnose;
+use crate::resources::app::model::declared;
 use crate::session::Session;
 
 fn has_default_check(config: &Value) -> bool {
@@ -18,7 +18,7 @@ fn has_default_check(config: &Value) -> bool {
 }
 
 /// Returns the warnings for a new or changed app.
-pub(super) fn check_plan(
+pub(crate) fn check_plan(
     session: &Session,
     spec: Option<&AppSpec>,
     config: &Value,
@@ -38,7 +38,7 @@ pub(super) fn check_plan(
 }
 
 /// Returns what a new generation must show before this apply promotes it.
-pub(super) fn required(session: &Session, wanted: &ApplyRequest) -> Expectations {
+pub(crate) fn required(session: &Session, wanted: &ApplyRequest) -> Expectations {
     if !session.strict.is_on() {
         return Expectations::default();
     }
@@ -49,7 +49,7 @@ pub(super) fn required(session: &Session, wanted: &ApplyRequest) -> Expectations
 }
 
 /// Asks one healthy machine of an app that was just applied. The others have the same image.
-pub(super) async fn check_applied(cluster: &Cluster, applied: &mut Applied, call: &Call) {
+pub(crate) async fn check_applied(cluster: &Cluster, applied: &mut Applied, call: &Call) {
     let state = &applied.state;
     if applied.diagnostics.has_errors()
         || state.attr("workload").attr("kind").as_str() != Some("vm")

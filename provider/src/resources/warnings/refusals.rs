@@ -10,26 +10,22 @@ use domain_workloads::preflight::image_volumes::Loss;
 use reconcile::app::{edited_files, preflight};
 use reconcile::cluster::Cluster;
 use reconcile::error::Error;
-use tfplugin::{Diagnostic, Diagnostics, Plan, Value};
+use tfplugin::{Diagnostic, Diagnostics, Value};
 
-use super::data_checks::layout;
-use super::model::declared;
-use super::planned::PlannedApps;
-use super::private::Private;
-use super::{plan_checks, schema};
-use crate::given::{attributes_json, from_declaration};
+use super::{lost_volumes, plan_checks};
 use crate::image_cache::LookupResult;
-use crate::resources::lost_volumes;
+use crate::resources::app::model::{declared, layout, secrets};
+use crate::resources::app::root_disk;
 use crate::session::Session;
-use crate::strict::{Rule, announce, consent};
+use crate::strict::{Rule, consent};
 
 /// Returns the refusals about volumes that the app has had.
-pub(super) async fn of_volumes(session: &Session, config: &Value, prior: &Value) -> Diagnostics {
+pub(crate) async fn of_volumes(session: &Session, config: &Value, prior: &Value) -> Diagnostics {
     let mut found = lost_volumes::refusals(session, Unit::App, config, prior).await;
     if session.strict.is_on() {
         found.extend(of_rename(config, prior));
         found.extend(Box::pin(of_earlier_app(session, config, prior)).await);
-        found.extend(super::root_disk::undeclared(config));
+        found.extend(root_disk::undeclared(config));
     }
     found
 }
@@ -50,7 +46,7 @@ async fn of_earlier_app(session: &Session, config: &Value, prior: &Value) -> Dia
 }
 
 /// Returns the refusals of a create or an update. `digest` is that of the plan.
-pub(super) async fn of_apply(
+pub(crate) async fn of_apply(
     session: &Session,
     config: &Value,
     prior: &Value,
@@ -114,7 +110,7 @@ pub(super) async fn of_apply(
 }
 
 /// Returns the data on the root disk that a change of `before` loses. `known` is `spec` with the configuration of its image.
-pub(super) async fn of_root_disk(
+pub(crate) async fn of_root_disk(
     session: &Session,
     cluster: &Cluster,
     spec: &AppSpec,
@@ -157,14 +153,14 @@ pub(super) async fn of_root_disk(
 }
 
 /// Refuses another image for an app whose data no snapshot can protect.
-pub(super) fn of_replicas(spec: &AppSpec, before: &AppSpec) -> Option<Diagnostic> {
+pub(crate) fn of_replicas(spec: &AppSpec, before: &AppSpec) -> Option<Diagnostic> {
     let warning = crate::diagnose::warning(upgrade::without_snapshot(spec, before)?);
     let remedy = "To go on without a way back, set:\n\n  snapshot_before_upgrade = false";
     Some(Rule::NoSnapshot.refuse(warning, remedy))
 }
 
 /// Returns the files that both the app and the configuration have changed, except those of `start_without`.
-pub(super) async fn overwritten_files(
+pub(crate) async fn overwritten_files(
     cluster: &Cluster,
     spec: &AppSpec,
     before: &AppSpec,
@@ -179,7 +175,7 @@ pub(super) async fn overwritten_files(
     if spec.name != before.name || !before.files.iter().any(may_change) {
         return Ok(Vec::new());
     }
-    let secrets = has_new_secrets.then(|| super::model::secrets(config));
+    let secrets = has_new_secrets.then(|| secrets(config));
     let mut paths = edited_files::overwritten(cluster, spec, secrets.as_ref()).await?;
     paths.retain(|path| !consent::is_given(config, path));
     let left = |path| changed_mounts::edited_file(&spec.name, path);
@@ -187,7 +183,7 @@ pub(super) async fn overwritten_files(
 }
 
 /// Leaves out the losses that an apply refuses in any mode.
-pub(super) fn of_image(spec: &AppSpec, config: &Value, losses: &[Loss]) -> Diagnostics {
+pub(crate) fn of_image(spec: &AppSpec, config: &Value, losses: &[Loss]) -> Diagnostics {
     let losses = losses.iter().filter(|loss| !loss.is_refused());
     let paths = Vec::from_iter(losses.clone().map(|loss| loss.path.clone()));
     let keys = (1..).map(|number| {
@@ -214,7 +210,7 @@ pub(super) fn of_image(spec: &AppSpec, config: &Value, losses: &[Loss]) -> Diagn
 }
 
 /// Returns an error for each one that `start_without` lacks. Without strict mode, and for the others, returns warnings.
-pub(super) fn of_mounts(session: &Session, config: &Value, found: Vec<LeftBehind>) -> Diagnostics {
+pub(crate) fn of_mounts(session: &Session, config: &Value, found: Vec<LeftBehind>) -> Diagnostics {
     let is_refused =
         |left: &LeftBehind| session.strict.is_on() && !consent::is_given(config, &left.data);
     let (refused, accepted): (Vec<_>, Vec<_>) = found.into_iter().partition(is_refused);
@@ -245,65 +241,4 @@ fn of_rename(config: &Value, prior: &Value) -> Option<Diagnostic> {
         consent::line(config, &left)
     );
     Some(Rule::DataLeftBehind.refuse(warning, &remedy))
-}
-
-/// Passes a new app's declaration to the destroy of the app that it may replace. That destroy comes first, and would
-/// leave no app if the create were refused.
-pub(super) fn note_successor(session: &Session, plan: &mut Plan<'_>) {
-    if !session.strict.is_on() || plan.is_update() {
-        return;
-    }
-    let Some(mut private) = Private::read(&plan.private) else {
-        return;
-    };
-    private.successor = plan.is_create().then(|| {
-        let schema = schema::schema();
-        let names = super::state::declared(&schema).map(|one| one.name.as_str());
-        let known = names.filter(|name| plan.config.attr(name).is_wholly_known());
-        attributes_json(&schema, plan.config, &Vec::from_iter(known))
-    });
-    private.refusal = None;
-    plan.private = private.write();
-}
-
-pub(super) fn of_renamed_resource(warning: Diagnostic) -> Diagnostic {
-    Rule::DataLeftBehind.refuse(warning, "The old app keeps running.")
-}
-
-/// Adds the `warning` about a renamed resource to a plan. In strict mode, makes the destroy of the old app fail with it.
-pub(super) fn note_rename(session: &Session, plan: &mut Plan<'_>, warning: Option<Diagnostic>) {
-    let Some(warning) = warning else { return };
-    let private =
-        Private::read(&plan.private).filter(|_| session.strict.is_on() && plan.is_destroy());
-    let Some(mut private) = private else {
-        return plan.diagnostics.push(warning);
-    };
-    let refusal = of_renamed_resource(warning);
-    private.refusal = Some((refusal.summary.clone(), refusal.detail.clone()));
-    plan.private = private.write();
-    plan.diagnostics
-        .extend(announce(Diagnostics::new(), refusal.into()));
-}
-
-/// Returns the refusals of the app that replaces `prior`. A plain destroy has none.
-pub(super) async fn of_successor(
-    session: &Session,
-    planned: &PlannedApps,
-    prior: &Value,
-    private: &[u8],
-) -> Diagnostics {
-    let private = Private::read(private).filter(|_| session.strict.is_on());
-    if let Some((summary, detail)) = private.as_ref().and_then(|private| private.refusal.clone()) {
-        planned.note_refused_destroy(prior);
-        return Diagnostic::error(summary).detail(detail).into();
-    }
-    let Some(noted) = private.and_then(|private| private.successor) else {
-        return Diagnostics::new();
-    };
-    // What the plan didn't know is taken to stay as it is.
-    let (mut config, known) = (prior.clone(), from_declaration(&schema::schema(), &noted));
-    for (name, _) in noted.as_object().into_iter().flatten() {
-        config.set_attr(name, known.attr(name).clone());
-    }
-    of_apply(session, &config, prior, &Value::Unknown).await
 }

@@ -6,7 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use domain_fleet::unit::Unit;
 use tfplugin::{Diagnostic, Value};
 
-use super::protection::look;
+use super::look;
 use crate::session::Session;
 
 /// The apps and stacks of the state, as far as this process has seen them. OpenTofu plans a replacement like a new
@@ -16,12 +16,12 @@ pub(crate) struct UnitsInState(Mutex<BTreeSet<Unit>>);
 
 impl UnitsInState {
     /// `kind` is the variant of [`Unit`] for the resource.
-    pub(super) fn add(&self, kind: fn(String) -> Unit, state: &Value) {
+    pub(crate) fn add(&self, kind: fn(String) -> Unit, state: &Value) {
         let name = state.attr("name").as_str();
         self.units().extend(name.map(str::to_owned).map(kind));
     }
 
-    pub(super) fn has(&self, unit: &Unit) -> bool {
+    pub(crate) fn has(&self, unit: &Unit) -> bool {
         self.units().contains(unit)
     }
 
@@ -30,7 +30,7 @@ impl UnitsInState {
     }
 }
 
-pub(super) async fn check(
+pub(crate) async fn check(
     session: &Session,
     kind: fn(String) -> Unit,
     config: &Value,

@@ -12,7 +12,7 @@ use crate::spelling::closest;
 const READ_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// `config` declares an app that doesn't exist yet.
-pub(super) async fn check(session: &Session, config: &Value) -> Option<Diagnostic> {
+pub(crate) async fn check(session: &Session, config: &Value) -> Option<Diagnostic> {
     if session.first_plan.has_ended() || config.attr("volumes").is_null() {
         return None;
     }

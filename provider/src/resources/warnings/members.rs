@@ -7,8 +7,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use domain_machines::member::decision::RESET_ADVICE;
 use tfplugin::{Diagnostic, Plan};
 
-use super::model::name;
-use super::private;
+use crate::resources::cluster_member::model::name;
+use crate::resources::cluster_member::private;
 
 /// OpenTofu's default for `-parallelism`.
 const PARALLELISM: usize = 10;
@@ -38,12 +38,12 @@ impl MemberPlanTracker {
     }
 
     /// Records the existing members.
-    pub(super) fn record_members<'a>(&self, members: impl Iterator<Item = &'a String>) {
+    pub(crate) fn record_members<'a>(&self, members: impl Iterator<Item = &'a String>) {
         self.known().members = members.cloned().collect();
     }
 
     /// Records one member's plan, and returns the warnings that it triggers.
-    pub(super) fn warnings(&self, plan: &Plan<'_>) -> Vec<Diagnostic> {
+    pub(crate) fn warnings(&self, plan: &Plan<'_>) -> Vec<Diagnostic> {
         let mut known = self.known();
         if known.members.is_empty() {
             // `tofu destroy` plans without a refresh in this process, so read the member names from the private state.
@@ -116,7 +116,7 @@ fn waiting_warning(plan: &Plan<'_>) -> Diagnostic {
     ))
 }
 
-pub(super) fn lockout_warning(member: &str) -> Diagnostic {
+pub(crate) fn lockout_warning(member: &str) -> Diagnostic {
     Diagnostic::warning(format!("The removal of member {member} locks you out of that machine")).detail(format!(
         "Incus forgets all trusted certificates when it leaves a cluster, and IncusOS has no shell. The machine can join again \
          only after a reset, which erases it. {RESET_ADVICE}."

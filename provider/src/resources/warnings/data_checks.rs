@@ -1,51 +1,18 @@
 //! Warns in a plan if an app would start without its data, or with an image that a restore has left.
 
-use domain_fleet::data::renames::Layout;
 use domain_protection::{lost, upgrade};
 use domain_spec::app::AppSpec;
-use domain_spec::app::root_disk::ROOT_DISK;
 use domain_spec::image::Track;
 use tfplugin::{Diagnostics, Value};
 
+use super::look;
 use crate::diagnose;
 use crate::image_cache::LookupResult;
-use crate::resources::protection::look;
+use crate::resources::app::model::layout;
 use crate::session::Session;
 
-/// Reads the object directly, because other values of a declaration are often unknown. `None` if one of these is.
-pub(super) fn layout(object: &Value) -> Option<Layout> {
-    let text = |value: &Value| (!value.is_unknown()).then(|| value.as_str().map(str::to_owned));
-    let volumes = Some(object.attr("volumes")).filter(|volumes| !volumes.is_unknown())?;
-    let volume = |(key, volume): (&String, &Value)| {
-        Some((
-            key.clone(),
-            (
-                text(volume.attr("path"))??,
-                text(volume.attr("from_stack"))?,
-            ),
-        ))
-    };
-    let keeps_disk = object.attr(ROOT_DISK).attr("keep").as_bool() == Some(true);
-    let disk = keeps_disk.then(|| (ROOT_DISK.to_owned(), ("/".to_owned(), None)));
-    Some(Layout {
-        app: text(object.attr("name"))??,
-        stack: text(object.attr("stack"))?,
-        has_one_replica: object
-            .attr("replicas")
-            .as_str()
-            .is_none_or(|count| count == "1"),
-        volumes: volumes
-            .as_map()
-            .into_iter()
-            .flatten()
-            .map(volume)
-            .chain(disk.map(Some))
-            .collect::<Option<_>>()?,
-    })
-}
-
 /// Uses the read of the refresh, so it sends no request for most apps.
-pub(super) async fn check(
+pub(crate) async fn check(
     session: &Session,
     spec: Option<&AppSpec>,
     config: &Value,

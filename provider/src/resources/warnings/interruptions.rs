@@ -7,11 +7,11 @@ use reconcile::cluster::Cluster;
 use reconcile::observe::snapshot;
 use tfplugin::{Diagnostic, Value};
 
-use super::protection::look;
+use super::look;
 use crate::session::Session;
 
 /// Warns if the declared member of an app or a stack changes. `members` has its prior value and its new one.
-pub(super) async fn of_move(
+pub(crate) async fn of_move(
     session: &Session,
     unit: Option<Unit>,
     members: [&Value; 2],
@@ -29,7 +29,7 @@ pub(super) async fn of_move(
 }
 
 /// Warns of the change of a member from `prior` to `config`, which is null for a destroy.
-pub(super) async fn of_member(
+pub(crate) async fn of_member(
     session: &Session,
     config: &Value,
     prior: &Value,
@@ -55,7 +55,7 @@ pub(super) async fn of_member(
 }
 
 /// Warns of the apps that an evacuation has really left stopped. The plan can't know every obstacle to a move.
-pub(super) async fn after_update(
+pub(crate) async fn after_update(
     cluster: &Cluster,
     state: &Value,
     prior: &Value,

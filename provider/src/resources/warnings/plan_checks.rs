@@ -15,16 +15,17 @@ use reconcile::{image, store};
 use tfplugin::{Diagnostic, Diagnostics, Value};
 use tokio::time::timeout;
 
-use super::model::declared;
+use super::first_plan::unavailable_image;
+use super::image_home;
 use crate::diagnose;
-use crate::first_plan::unavailable_image;
 use crate::image_cache::LookupResult;
-use crate::resources::image_home;
+use crate::resources::app::disk_image;
+use crate::resources::app::model::declared;
 use crate::session::Session;
 use crate::strict::{self, consent};
 
 /// The timeout of each plan check. A check that times out is skipped, because the apply checks the server again.
-pub(super) const TIME_LIMIT: Duration = Duration::from_secs(15);
+pub(crate) const TIME_LIMIT: Duration = Duration::from_secs(15);
 
 /// A followed tag brings a new image without a new declaration.
 fn follows(spec: &AppSpec) -> bool {
@@ -32,13 +33,13 @@ fn follows(spec: &AppSpec) -> bool {
 }
 
 /// Whether this is the first plan of a new or changed app.
-pub(super) fn needs_check(session: &Session, spec: &AppSpec, before: Option<&AppSpec>) -> bool {
+pub(crate) fn needs_check(session: &Session, spec: &AppSpec, before: Option<&AppSpec>) -> bool {
     (follows(spec) || before.is_none_or(|before| !before.declares_same(spec)))
         && !session.first_plan.has_ended()
 }
 
 /// Rejects settings that the server doesn't support, and warns about what an OCI image expects and won't get.
-pub(super) async fn check(
+pub(crate) async fn check(
     session: &Session,
     spec: Option<&AppSpec>,
     config: &Value,
@@ -135,7 +136,7 @@ pub(super) async fn check(
         .chain(new_paths)
         .chain(home)
         .flatten()
-        .chain(super::disk_image::check_plan(config, prior))
+        .chain(disk_image::check_plan(config, prior))
         .collect()
 }
 
@@ -234,7 +235,7 @@ async fn expiry(
 }
 
 /// Returns the spec with the digest and the configuration of its OCI image.
-pub(super) async fn with_image_config(
+pub(crate) async fn with_image_config(
     session: &Session,
     cluster: &Cluster,
     spec: &AppSpec,
@@ -267,7 +268,7 @@ pub(super) async fn with_image_config(
 }
 
 /// Returns the VOLUMEs whose data the app doesn't keep, except those of `start_without`.
-pub(super) async fn unaccepted_losses(
+pub(crate) async fn unaccepted_losses(
     cluster: &Cluster,
     spec: &AppSpec,
     config: &Value,

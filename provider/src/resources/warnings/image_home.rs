@@ -10,15 +10,15 @@ use reconcile::image;
 use tfplugin::{Diagnostics, Value};
 use tokio::time::timeout;
 
-use super::app::model::{declared, secrets};
-use super::protection::look;
+use super::look;
 use crate::diagnose;
+use crate::resources::app::model::{declared, secrets};
 use crate::session::Session;
 
 /// How long a plan waits for the registry. It then leaves the warning out.
 const TIME_LIMIT: Duration = Duration::from_secs(5);
 
-pub(super) async fn of_app(session: &Session, config: &Value) -> Diagnostics {
+pub(crate) async fn of_app(session: &Session, config: &Value) -> Diagnostics {
     let find = async {
         let spec = declared(config)
             .spec()
@@ -36,7 +36,7 @@ pub(super) async fn of_app(session: &Session, config: &Value) -> Diagnostics {
 }
 
 /// `spec` is the declared container of the job.
-pub(super) async fn of_job(session: &Session, spec: &AppSpec, config: &Value) -> Diagnostics {
+pub(crate) async fn of_job(session: &Session, spec: &AppSpec, config: &Value) -> Diagnostics {
     let find = async {
         if !leaves_home_open(spec, config) {
             return None;

@@ -14,8 +14,8 @@ use reconcile::app::preflight;
 use tfplugin::{Diagnostic, Diagnostics, Value};
 use tokio::time::timeout;
 
-use super::app::model::declared;
 use crate::diagnose;
+use crate::resources::app::model::declared;
 use crate::session::Session;
 
 /// On a timeout, the checks against the cluster wait for the apply.
@@ -37,7 +37,7 @@ struct Configuration {
 
 impl PlannedNetworks {
     /// Records a network, and refuses a subnet that another one has.
-    pub(super) fn add_network(&self, name: &str, spec: Option<NetworkSpec>) -> Option<Diagnostic> {
+    pub(crate) fn add_network(&self, name: &str, spec: Option<NetworkSpec>) -> Option<Diagnostic> {
         let (mut planned, cidr) = (self.lock(), spec.as_ref().and_then(|one| one.cidr));
         planned.networks.insert(name.to_owned(), spec);
         let collides = |other: &&NetworkSpec| {
@@ -56,7 +56,7 @@ impl PlannedNetworks {
     }
 
     /// Records an app, and returns its conflicts with the apps planned so far.
-    pub(super) fn add_app(&self, config: &Value) -> Diagnostics {
+    pub(crate) fn add_app(&self, config: &Value) -> Diagnostics {
         let Some(name) = config.attr("name").as_str() else {
             return Diagnostics::new();
         };
@@ -94,7 +94,7 @@ impl PlannedNetworks {
 }
 
 /// Checks a new or changed app or job against the cluster.
-pub(super) async fn check_plan(session: &Session, config: &Value, prior: &Value) -> Diagnostics {
+pub(crate) async fn check_plan(session: &Session, config: &Value, prior: &Value) -> Diagnostics {
     let Some(app) = declared(config)
         .peer()
         .filter(|app| !app.networking.is_default() && !session.first_plan.has_ended())
@@ -111,7 +111,7 @@ pub(super) async fn check_plan(session: &Session, config: &Value, prior: &Value)
 }
 
 /// Checks an unchanged app on the LAN, because its stack may get an automatic failover.
-pub(super) async fn check_unchanged(session: &Session, config: &Value) -> Diagnostics {
+pub(crate) async fn check_unchanged(session: &Session, config: &Value) -> Diagnostics {
     if config.attr("lan").is_null() || config.attr("stack").is_null() {
         return Diagnostics::new();
     }

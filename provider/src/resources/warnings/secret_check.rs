@@ -11,9 +11,9 @@ use domain_spec::app::secret::PreviousRevision;
 use domain_spec::value::issue::Issue;
 use tfplugin::{Diagnostics, Value};
 
-use super::app::{defaults, model};
-use super::{job, protection};
 use crate::diagnose;
+use crate::resources::app::{defaults, model};
+use crate::resources::{job, protection};
 use crate::session::Session;
 
 /// Returns a warning for each attribute with such secrets.
@@ -47,7 +47,7 @@ async fn fleet(session: &Session) -> Option<Arc<Fleet>> {
         let cluster = session.cluster().ok()?;
         return reconcile::store::read_fleet(&cluster).await.ok();
     }
-    let (_, look) = protection::look(session).await?;
+    let (_, look) = super::look(session).await?;
     Some(Arc::clone(&look.fleet))
 }
 

@@ -4,13 +4,13 @@ use domain_spec::app::AppSpec;
 use domain_workloads::networking::check;
 use tfplugin::{Diagnostic, Diagnostics, Value};
 
-use super::model::declared;
-use super::planned::PlannedApps;
+use super::look;
 use crate::diagnose;
-use crate::resources::protection::look;
+use crate::resources::app::model::declared;
+use crate::resources::app::planned::PlannedApps;
 use crate::session::Session;
 
-pub(super) async fn check(
+pub(crate) async fn check(
     session: &Session,
     planned: &PlannedApps,
     config: &Value,
@@ -50,7 +50,7 @@ pub(super) async fn check(
 }
 
 /// Warns about the apps that lose their network with the destroyed app.
-pub(super) async fn check_destroy(
+pub(crate) async fn check_destroy(
     session: &Session,
     planned: &PlannedApps,
     prior: &Value,

@@ -20,7 +20,7 @@ use crate::session::Session;
 const TIME_LIMIT: Duration = Duration::from_secs(15);
 
 /// Names each address, copy and schedule that ends, if `prior` is the agent app.
-pub(super) async fn check_destroy(session: &Session, prior: &Value) -> Option<Diagnostic> {
+pub(crate) async fn check_destroy(session: &Session, prior: &Value) -> Option<Diagnostic> {
     if prior.attr("type").as_str() != Some(AppType::Agent.name()) {
         return None;
     }
@@ -40,7 +40,7 @@ pub(super) async fn check_destroy(session: &Session, prior: &Value) -> Option<Di
 
 /// Warns about anything that stops the agent from managing the app. Returns whether an agent is active and the app is
 /// not on hold.
-pub(super) fn warn(
+pub(crate) fn warn(
     session: &Session,
     cluster: &Cluster,
     look: &Snapshot,
@@ -80,7 +80,7 @@ pub(super) fn warn(
 }
 
 /// Whether the agent is rolling out the latest revision, or waiting for a repaired workload to become healthy.
-pub(super) fn is_at_work(record: &AppRecord, phase: Phase, is_updating: bool) -> bool {
+pub(crate) fn is_at_work(record: &AppRecord, phase: Phase, is_updating: bool) -> bool {
     let repairs = matches!(phase, Phase::Starting | Phase::Soaking | Phase::Promoting);
     // If the agent has stored a status for this revision, it may be stuck. Return false, so an apply shows the cause.
     let is_stuck = record

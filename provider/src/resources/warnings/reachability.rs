@@ -17,8 +17,8 @@ use tfplugin::{Applied, Call, Diagnostic, Diagnostics, Value};
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::planned::PlannedApps;
 use crate::diagnose;
+use crate::resources::app::planned::PlannedApps;
 use crate::session::Session;
 
 /// The timeout for reading the cluster. On a timeout, there is no warning.
@@ -28,14 +28,14 @@ const READ_TIMEOUT: Duration = Duration::from_secs(15);
 const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Default)]
-pub(super) struct Reachability {
+pub(crate) struct Reachability {
     /// Read once for all apps of a plan.
     no_netfilter: OnceCell<Option<NoNetfilter>>,
 }
 
 impl Reachability {
     /// Says what a missing `br_netfilter` means for a new app or a changed service.
-    pub(super) async fn check_plan(
+    pub(crate) async fn check_plan(
         &self,
         session: &Session,
         apps: &PlannedApps,
@@ -92,7 +92,7 @@ impl Reachability {
     }
 
     /// Connects to the endpoints of an app that was just applied.
-    pub(super) async fn check_applied(
+    pub(crate) async fn check_applied(
         &self,
         session: &Session,
         cluster: &Cluster,

@@ -1,111 +1,76 @@
 //! Converts a Compose project: each service becomes an exclusive app or a job, and several services share a stack.
 //!
-//! Each module takes its own keys from a service, and writes its attributes. A key that no module took is an error.
+//! The modules below are in groups. A group imports only from the groups before it.
 
-mod app;
-mod batch;
-mod command;
-mod context;
-mod dependencies;
-mod devices;
-mod discover;
-mod dotenv;
-mod environment;
-mod files;
-mod grouping;
-mod health;
-mod interpolate;
-mod isolation;
-mod jobs;
-mod limits;
-mod load;
+// Values, which know nothing of a project.
+mod cache;
+mod conceal;
+mod label;
 mod merge;
-mod naming;
-mod neighbours;
-mod network;
-mod output_folder;
-mod ports;
-mod privileges;
-mod process;
-mod project;
-mod protection;
-mod routes;
-mod run;
+mod options;
+mod paths;
 mod secrets;
-mod select;
-mod settings;
-mod stack;
-mod storage;
-#[cfg(test)]
-mod tests;
 mod text;
 mod variables;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
-use std::sync::Arc;
+// What the projects of one output folder share.
+mod existing;
+mod exports;
+mod facts;
+mod grouping;
+mod neighbours;
+mod output_folder;
+mod stack;
+
+// One project: its state, its files and its services.
+mod app;
+mod context;
+mod load;
+mod naming;
+
+// The steps. Each takes its own keys from a service, and writes its attributes. A key that no step took is an error.
+mod command;
+mod dependencies;
+mod devices;
+mod environment;
+mod files;
+mod health;
+mod isolation;
+mod jobs;
+mod joint_stack;
+mod limits;
+mod network;
+mod ports;
+mod privileges;
+mod process;
+mod protection;
+mod routes;
+mod select;
+mod settings;
+mod storage;
+
+// The order of the steps, and of the projects.
+mod batch;
+mod discover;
+mod project;
+mod run;
+
+#[cfg(test)]
+mod tests;
 
 pub use batch::{Batch, convert_all};
 pub use discover::{Input, SearchResult, discover};
 pub use naming::valid_name;
-pub use protection::Destination;
+pub use options::{Destination, Layout, Options};
 pub(crate) use secrets::has_secret;
 pub use variables::Secret;
 
 use crate::Conversion;
-use crate::report::{Diagnostic, Location, Report};
-
-type Result<T, E = Diagnostic> = std::result::Result<T, E>;
-
-/// What to convert. The options have the meaning that they have in `docker compose`.
-#[derive(Debug, Clone, Default)]
-pub struct Options {
-    /// The main file. Relative paths start at its folder.
-    pub file: PathBuf,
-    /// Files that change the main file, in order. If there is none, the override file next to a file with a default name.
-    pub overrides: Vec<PathBuf>,
-    /// The files with the values of `${…}`. If there is none, `.env` next to the main file.
-    pub env_files: Vec<PathBuf>,
-    /// The variables of the user's shell, which win over those of `env_files`.
-    pub environment: BTreeMap<String, String>,
-    pub profiles: Vec<String>,
-    /// The services to leave out.
-    pub skip: Vec<String>,
-    /// The services that become jobs, whatever the converter would guess.
-    pub jobs: Vec<String>,
-    /// The services that become apps, whatever the converter would guess.
-    pub apps: Vec<String>,
-    /// The absolute folders that stay on the member with all that is inside them, whatever the converter would guess.
-    pub mounts: Vec<String>,
-    /// The absolute folders that become volumes, whatever the converter would guess.
-    pub volumes: Vec<String>,
-    /// The folder that gets the result and copies of the config files. If unset, the HCL reads the original files, by
-    /// paths that start at the working folder.
-    pub out: Option<PathBuf>,
-    pub layout: Layout,
-    /// Whether routes bring the module `proxy` into an output folder without a proxy. Those of several projects always do.
-    pub writes_proxy: bool,
-    /// The name of the result. `${COMPOSE_PROJECT_NAME}` keeps the value that it has in Docker.
-    pub name: Option<String>,
-    /// The names in the secrets file of the output folder. If unset, secrets become variables.
-    pub stored_secrets: Option<Arc<BTreeSet<String>>>,
-    pub destination: Arc<Destination>,
-}
-
-/// What the output folder holds besides the result.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum Layout {
-    /// Nothing: the result is a whole configuration.
-    #[default]
-    Alone,
-    /// A project of `homelabctl init`, perhaps with other conversions. The result is one file, and its names begin with the
-    /// name of the Compose project.
-    Shared,
-}
+use crate::report::{Diagnostic, Location, Report, Result};
 
 /// Converts a project. Fails with all errors at once.
 pub fn convert(options: &Options) -> Result<Conversion, Report> {
-    let (mut options, mut cache) = (options.clone(), load::Cache::default());
+    let (mut options, mut cache) = (options.clone(), cache::Cache::default());
     let output = output_folder::OutputFolder::read(options.out.as_deref())?;
     if !output.sources.is_empty() {
         options.layout = Layout::Shared;

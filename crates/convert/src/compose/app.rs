@@ -2,14 +2,12 @@
 
 use std::collections::HashMap;
 
-use domain_spec::value::name::{self, NAME_LENGTH};
-
-use super::Result;
 use super::context::Context;
+use super::label::host_label;
 use super::text::Text;
 use super::variables::secrets_file;
 use crate::hcl::{Attribute, Block, Expr, Names, Object};
-use crate::report::{Diagnostic, Location};
+use crate::report::{Diagnostic, Location, Result};
 use crate::yaml::{Fields, Node};
 
 /// The order of the attributes in the result.
@@ -232,14 +230,4 @@ impl<'a> App<'a> {
         block.comments = self.comments;
         block
     }
-}
-
-/// Returns a valid name for an app, a stack or a volume. It leaves room for a number.
-pub(super) fn host_label(text: &str, fallback: &str) -> String {
-    let words = text
-        .split(|letter: char| !letter.is_ascii_alphanumeric())
-        .filter(|word| !word.is_empty());
-    let mut joined = Vec::from_iter(words).join("-");
-    joined.truncate(NAME_LENGTH - 8);
-    name::suggest(&joined).unwrap_or_else(|| fallback.to_owned())
 }

@@ -5,11 +5,12 @@ pub(super) mod survey;
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
-use super::app::host_label;
+use super::cache::Cache;
 use super::discover::SearchResult;
-use super::load::Cache;
+use super::label::host_label;
+use super::options::{Layout, Options};
 use super::output_folder::OutputFolder;
-use super::{Layout, Options, naming, run};
+use super::{naming, run};
 use crate::report::{Location, Report};
 use crate::{Conversion, hcl};
 use survey::Survey;

@@ -4,13 +4,12 @@ pub(super) mod shell;
 
 use domain_spec::app::argument_error;
 
-use super::Result;
 use super::app::App;
+use super::conceal::{KnownSecrets, conceal_arguments};
 use super::context::Context;
-use super::secrets::{KnownSecrets, conceal_arguments};
 use super::text::Text;
 use crate::hcl::{Expr, Object};
-use crate::report::Location;
+use crate::report::{Location, Result};
 use crate::yaml::Node;
 
 /// The path of a script that can't be an argument.

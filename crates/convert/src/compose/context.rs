@@ -1,22 +1,26 @@
 //! The state of one conversion, and the readers for the kinds of values that Compose has.
 
+pub(super) mod dotenv;
+pub(super) mod interpolate;
+
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use domain_spec::value::duration;
 
-use super::dotenv::Pair;
+use super::cache::Cache;
+use super::exports::Exports;
 use super::grouping::JointStack;
-use super::interpolate::Scope;
-use super::load::Cache;
-use super::neighbours::{Exports, Neighbours};
+use super::neighbours::Neighbours;
+use super::options::Options;
 use super::text::Text;
 use super::variables::Variables;
-use super::{Options, Result};
 use crate::hcl::Expr;
-use crate::report::{Diagnostic, Location, Report};
+use crate::report::{Diagnostic, Location, Report, Result};
 use crate::yaml::{Node, Value};
+use dotenv::Pair;
+use interpolate::Scope;
 
 /// The limit for all text that variables and files add. Without it, ten short lines of `.env` could fill the memory.
 const MAX_EXPANSION: usize = 16 << 20;

@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::app::App;
 use super::context::{Context, entries};
+use super::health;
 use super::select::Absence;
-use super::{Result, health};
 use crate::hcl::Expr;
+use crate::report::Result;
 use crate::yaml::{Fields, Node};
 
 struct Dependency {

@@ -2,13 +2,12 @@
 
 use std::path::Path;
 
-use super::Result;
 use super::app::App;
 use super::context::Context;
 use super::settings::clean_path;
 use super::text::Text;
 use crate::hcl::{Attribute, Object};
-use crate::report::Location;
+use crate::report::{Location, Result};
 use crate::yaml::{Fields, Node};
 
 /// The devices that each container has.

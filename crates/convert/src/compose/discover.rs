@@ -4,10 +4,10 @@ use std::collections::HashSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::Result;
-use super::load::{find_file, has_default_name, identity};
+use super::load::{find_file, has_default_name};
+use super::paths::identity;
 use crate::input;
-use crate::report::{Diagnostic, Location, Report};
+use crate::report::{Diagnostic, Location, Report, Result};
 use crate::yaml::{self, Node};
 
 const MAX_PROJECTS: usize = 1000;

@@ -2,14 +2,15 @@
 
 mod json;
 
-use super::Result;
 use super::app::App;
+use super::conceal::{KnownSecrets, conceal_places};
+use super::context::dotenv::{self, Format, Pair};
+use super::context::interpolate::Scope;
 use super::context::{Context, entries, last_wins};
-use super::dotenv::{self, Format, Pair};
-use super::interpolate::Scope;
 use super::network;
-use super::secrets::{KnownSecrets, Program, conceal_places, is_secret};
+use super::secrets::{Program, is_secret};
 use super::variables::VariableKind;
+use crate::report::Result;
 use crate::yaml::{Fields, Node, Value};
 
 /// Returns the variables of a service. A key without a value inherits one from the shell or from `.env`.

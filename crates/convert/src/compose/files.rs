@@ -6,7 +6,6 @@ use std::path::{Component, Path, PathBuf};
 
 pub(super) use declared::Declarations;
 
-use super::Result;
 use super::app::App;
 use super::context::Context;
 use super::network;
@@ -15,7 +14,7 @@ use super::text::Text;
 use super::variables::VariableKind;
 use crate::hcl::{Expr, Object, identifier};
 use crate::input;
-use crate::report::{Diagnostic, Location};
+use crate::report::{Diagnostic, Location, Result};
 
 /// Adds an entry to `files`.
 pub(super) fn add(

@@ -8,9 +8,9 @@ mod volumes;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use super::app::host_label;
-use super::neighbours::Index;
-use super::network::Existing;
+use super::existing::Existing;
+use super::facts::Index;
+use super::label::host_label;
 use crate::hcl::Names;
 pub(super) use networks::NetworkOwner;
 use volumes::Overlap;

@@ -8,14 +8,13 @@ use std::time::Duration;
 use domain_spec::app::HEALTHY_DEADLINE;
 use domain_spec::value::duration;
 
-use super::Result;
 use super::app::App;
 use super::command::{self, shell};
+use super::conceal::{KnownSecrets, conceal_arguments};
 use super::context::Context;
-use super::secrets::{KnownSecrets, conceal_arguments};
 use super::text::Text;
 use crate::hcl::{Expr, Object};
-use crate::report::Location;
+use crate::report::{Location, Result};
 use crate::yaml::{Fields, Node};
 pub(super) use default::add_defaults;
 

@@ -1,11 +1,12 @@
 //! Converts limits of memory, processors and processes to keys of Incus, also those under `deploy`.
 
-use super::Result;
 use super::app::App;
 use super::context::Context;
+use super::devices;
 use super::settings::{self, clean_path};
-use super::{devices, text::Text};
+use super::text::Text;
 use crate::hcl::Object;
+use crate::report::Result;
 use crate::yaml::{Fields, Node};
 
 /// The limits that Incus has no matching key for.

@@ -1,6 +1,5 @@
 //! Reads the files of a project, and makes one document of them.
 
-mod cache;
 mod extends;
 mod include;
 mod origin;
@@ -9,14 +8,14 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-pub(super) use cache::Cache;
-
+use super::cache::Cache;
 use super::context::Context;
 use super::merge::merge;
-use super::{Result, naming};
-use crate::report::{Diagnostic, Location};
+use super::naming;
+use super::paths::{identity, normalize};
+use crate::report::{Diagnostic, Location, Result};
 use crate::yaml::Node;
-use origin::{Origin, normalize};
+use origin::Origin;
 
 /// The names that Compose looks for, in its order.
 const NAMES: [&str; 4] = [
@@ -50,12 +49,6 @@ pub(super) fn find_file(folder: &Path) -> Option<PathBuf> {
 
 pub(super) fn has_default_name(file: &Path) -> bool {
     NAMES.iter().any(|name| file.ends_with(name))
-}
-
-/// Returns the same path for all ways to name a file.
-pub(super) fn identity(path: &Path) -> PathBuf {
-    let absolute = || normalize(&std::path::absolute(path).unwrap_or_else(|_| path.to_owned()));
-    path.canonicalize().unwrap_or_else(|_| absolute())
 }
 
 fn first_file(folder: &Path, names: [&str; 4]) -> Option<PathBuf> {

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use super::app::host_label;
 use super::context::Context;
-use super::load::identity;
-use super::{Result, output_folder};
-use crate::report::Location;
+use super::label::host_label;
+use super::output_folder;
+use super::paths::identity;
+use crate::report::{Location, Result};
 use crate::yaml::Node;
 
 /// The words in the names of folders and files that any project may have.

@@ -1,7 +1,6 @@
 //! Converts `networks`, `network_mode`, `dns` and the names under which services reach each other.
 
 mod declaration;
-mod existing;
 mod lan;
 mod membership;
 mod names;
@@ -10,16 +9,14 @@ mod sidecar;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(super) use existing::{Existing, ExistingStack, Proxy};
-pub(super) use names::{avoid_taken, names_on};
-pub(super) use private::{PROXY, PrivateNetworks};
+pub(super) use names::avoid_taken;
+pub(super) use private::PrivateNetworks;
 
-use super::Result;
 use super::app::App;
 use super::context::{Context, entries};
 use super::text::Text;
 use crate::hcl::{Expr, Object};
-use crate::report::Location;
+use crate::report::{Location, Result};
 use crate::yaml::Node;
 use declaration::Kind;
 use membership::{Membership, Mode};

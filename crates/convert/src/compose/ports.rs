@@ -9,13 +9,12 @@ use domain_spec::service::MAX_PORTS;
 
 pub(super) use rivals::web_server;
 
-use super::Result;
 use super::app::App;
 use super::context::{Context, last_wins};
 use super::text::Text;
 use super::variables::VariableKind;
 use crate::hcl::{Expr, Object};
-use crate::report::Location;
+use crate::report::{Location, Result};
 use crate::yaml::{Fields, Node};
 
 /// An entry of `ports`. `published` and `target` are a port or a range.

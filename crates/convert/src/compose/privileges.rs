@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use super::Result;
 use super::app::App;
 use super::context::Context;
-use super::dotenv::Pair;
+use super::context::dotenv::Pair;
+use crate::report::Result;
 use crate::yaml::Node;
 
 /// The capabilities that have no effect in a user namespace.

@@ -5,8 +5,9 @@ use std::collections::HashSet;
 
 use super::app::App;
 use super::command::CommandLine;
+use super::conceal::KnownSecrets;
 use super::context::Context;
-use super::secrets::{KnownSecrets, is_secret};
+use super::secrets::is_secret;
 use super::{environment, health};
 
 /// Returns the secrets that it has found.

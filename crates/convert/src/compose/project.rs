@@ -1,15 +1,17 @@
 //! Runs the steps over all services, and puts the apps into a stack.
 
-use super::app::{App, host_label};
+use super::app::App;
 use super::context::Context;
+use super::label::host_label;
+use super::options::Layout;
 use super::stack::{self, Stack};
 use super::variables::VariableKind;
 use super::{
-    Layout, Result, dependencies, devices, health, isolation, jobs, limits, network, ports,
+    dependencies, devices, health, isolation, jobs, joint_stack, limits, network, ports,
     privileges, process, protection, routes, select, settings, storage,
 };
 use crate::hcl::{Block, Expr, Names, identifier};
-use crate::report::Location;
+use crate::report::{Location, Result};
 use crate::yaml::{Fields, Node};
 
 /// Returns the blocks of `main.tf`.
@@ -34,7 +36,7 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
     routes::publish_entry_points(services, context);
     let selection = select::select(services, context)?;
     let mut apps = name_apps(&name, &selection.services, context);
-    network::avoid_taken(&mut apps, context);
+    network::avoid_taken(&mut apps, routes::has_proxy(context), context);
     jobs::choose(&mut apps, services, context);
 
     // The secrets come first, so that all later steps know which variables are secret.
@@ -55,7 +57,7 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
         || context.joint_stack().is_some()
         || !routes.is_empty()
         || apps.iter().any(isolation::is_internal);
-    let stack = has_stack.then(|| stack::address(context));
+    let stack = has_stack.then(|| joint_stack::address(context));
     let mut topology = network::convert(
         &mut apps,
         stack.as_deref(),
@@ -179,7 +181,7 @@ fn convert_stack(
     let Some(joint) = joint else {
         return Some(stack.into_block(member));
     };
-    stack.join(joint, context);
+    joint_stack::join(stack, joint, context);
     None
 }
 

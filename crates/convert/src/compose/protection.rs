@@ -1,23 +1,11 @@
 //! Keeps data through upgrades: adds a volume for each VOLUME of an image, and a snapshot where that is cheap.
 
-use std::collections::BTreeMap;
-
 use domain_spec::app::mount::is_within;
-use domain_spec::image::ImageConfig;
 
-use super::app::{App, host_label};
+use super::app::App;
 use super::context::Context;
-use super::network::Existing;
+use super::label::host_label;
 use crate::hcl::{Expr, Object};
-
-/// What the caller has read from the cluster and the registries.
-#[derive(Debug, Default)]
-pub struct Destination {
-    /// Whether a snapshot in the pool copies no data. `None` if the pool is unknown.
-    pub has_cheap_snapshots: Option<bool>,
-    /// Each of [`Conversion::images`](crate::Conversion::images) that could be read.
-    pub images: BTreeMap<String, ImageConfig>,
-}
 
 /// Adds the volumes that Docker would create without a name. A job starts empty in each run, so it gets none.
 pub(super) fn add_image_volumes(app: &mut App<'_>, context: &mut Context<'_>) {
@@ -64,7 +52,9 @@ pub(super) fn attributes(apps: &[App<'_>], context: &mut Context<'_>) -> Vec<(&'
     // Each change then gets a snapshot, and not only a new image.
     let snapshots = (context.options.destination.has_cheap_snapshots == Some(true))
         .then_some(("snapshot_before_upgrade", Expr::Bool(true)));
-    let backup = Existing::of(context)
+    let backup = context
+        .neighbours
+        .existing
         .has_backup_local
         .then(|| ("backup", Expr::code("local.backup")));
     snapshots.into_iter().chain(backup).collect()

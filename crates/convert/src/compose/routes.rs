@@ -101,7 +101,7 @@ impl Routes {
         port: Option<&Text>,
         protection: Protection,
         context: &mut Context<'_>,
-    ) -> super::Result<()> {
+    ) -> crate::report::Result<()> {
         let location = &route.location;
         let is_port = |text: &str| text.parse::<std::num::NonZeroU16>().is_ok();
         let port = match port.filter(|port| port.known().is_none_or(is_port)) {

@@ -4,13 +4,16 @@ use std::collections::{BTreeMap, HashMap};
 use std::fs;
 use std::path::Path;
 
+use super::cache::Cache;
 use super::context::Context;
+use super::exports::Exports;
+use super::facts::Index;
 use super::grouping::{Grouping, Project};
-use super::load::{self, Cache};
-use super::neighbours::{Exports, Index, Neighbours};
+use super::neighbours::Neighbours;
+use super::options::{Layout, Options};
 use super::output_folder::{self, OutputFolder};
 use super::stack::Stack;
-use super::{Layout, Options, project, storage};
+use super::{load, project, storage};
 use crate::report::{Diagnostic, Location, Report};
 use crate::{Conversion, FileCopy, TfFile, hcl};
 

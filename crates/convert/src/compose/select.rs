@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Result;
 use super::context::Context;
+use crate::report::Result;
 use crate::yaml::Node;
 
 /// The limit for the services of one project.

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use domain_spec::value::duration;
 
-use super::Result;
 use super::app::App;
 use super::context::Context;
 use super::text::Text;
 use crate::hcl::Object;
+use crate::report::Result;
 use crate::yaml::Node;
 
 /// The settings that need no equivalent, and why.

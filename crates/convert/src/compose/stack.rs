@@ -1,11 +1,8 @@
 //! Writes the stack of a project, or the one of several projects that share a volume.
 
-use super::context::Context;
-use super::grouping::JointStack;
-use super::network::{Existing, ExistingStack};
 use crate::TfFile;
 use crate::hcl::{self, Block, Expr, Object, identifier};
-use crate::report::{Location, Severity};
+use crate::report::Location;
 
 pub(super) const MEMBER: &str = "In a cluster, it must name the member that has the folders, devices and addresses that the apps use.";
 
@@ -21,18 +18,6 @@ pub(super) struct Stack {
     pub(super) volumes: Vec<String>,
     /// The attributes for snapshots and backups.
     pub(super) protection: Vec<(&'static str, Expr)>,
-}
-
-/// Returns the address of the resource.
-pub(super) fn address(context: &Context<'_>) -> String {
-    let existing = context
-        .joint_stack()
-        .and_then(|joint| Existing::of(context).stacks.get(&joint.name));
-    let label = existing.map_or_else(
-        || identifier(context.stack_name()),
-        |stack| stack.label.clone(),
-    );
-    format!("homelab_stack.{label}")
 }
 
 pub(super) fn file_name(stack: &str) -> String {
@@ -76,56 +61,6 @@ impl Stack {
         block
     }
 
-    /// Hands a project's part of a joint stack to the run, and reports what changes for the project.
-    pub(super) fn join(self, joint: &JointStack, context: &mut Context<'_>) {
-        let (name, file) = (&self.name, Location::of_file(&context.options.file));
-        context.report.warn(&file, format!("The project joins the stack {name}, because it shares a volume or the network of an app with other projects. All apps there reach each other on any port. They also move and restore together."));
-        if let Some(other) = joint
-            .opened_by
-            .as_ref()
-            .filter(|_| !context.exports.needs.prevents_isolation)
-        {
-            context.report.warn(&file, format!("The stack {name} can't be isolated, because of the project {other}. So other instances on its member reach the unpublished ports of this project."));
-        }
-        if let Some(existing) = Existing::of(context).stacks.get(name) {
-            return self.report_missing(existing, &file, context);
-        }
-        if let Some(location) = &self.member_setting {
-            context.report.todo(
-                location,
-                format!("Check the variable `{}`. {MEMBER}", self.member_variable()),
-            );
-        }
-        context.exports.stack = Some(self);
-    }
-
-    /// The converter changes no stack of an earlier run, so the user must add what the project needs.
-    fn report_missing(&self, existing: &ExistingStack, file: &Location, context: &mut Context<'_>) {
-        let (name, report) = (&self.name, &mut context.report);
-        for volume in self
-            .volumes
-            .iter()
-            .filter(|one| !existing.volumes.contains(*one))
-        {
-            report.add_urgent(Severity::Warning, file, format!("Add `\"{volume}\" = {{}}` to `volumes` of the stack {name}. The project needs that volume too."));
-        }
-        if let Some(location) = &self.member_setting {
-            report.todo(
-                location,
-                format!("Check `member` of the stack {name}. {MEMBER}"),
-            );
-        }
-        match &self.addresses {
-            Some(addresses) if existing.may_be_isolated => {
-                for address in addresses {
-                    report.add_urgent(Severity::Todo, file, format!("Set the variable `{}` to a free IPv4 address of your LAN, if the stack {name} is isolated.", address.trim_start_matches("var.")));
-                }
-            }
-            Some(_) => report.warn(file, format!("The stack {name} isn't isolated. So other instances on its member reach the unpublished ports of this project.")),
-            None => {}
-        }
-    }
-
     pub(super) fn merge(mut self, other: Self) -> Self {
         self.projects.extend(other.projects);
         self.volumes.extend(other.volumes);
@@ -162,7 +97,7 @@ impl Stack {
         hcl::file(&name, &Vec::from_iter(variable.into_iter().chain([stack])))
     }
 
-    fn member_variable(&self) -> String {
+    pub(super) fn member_variable(&self) -> String {
         format!("{}_member", identifier(&self.name))
     }
 }

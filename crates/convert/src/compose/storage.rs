@@ -16,21 +16,19 @@ mod sharing;
 mod volumes;
 
 use super::app::App;
+use super::conceal::KnownSecrets;
 use super::context::{Context, last_wins};
+use super::devices;
 use super::files::{self, Declarations};
-use super::secrets::KnownSecrets;
 use super::variables::VariableKind;
-use super::{Result, devices};
 use crate::hcl::Expr;
+use crate::report::Result;
 use crate::yaml::Fields;
-pub(super) use classify::FOLDER;
 use classify::{Purpose, classify};
 use content::Content;
 pub(super) use flags::check_flags;
 pub(super) use old_data::report_first_start;
 use parse::Mount;
-pub(super) use places::{normalize, parents};
-pub(super) use projects::is_kept_on_member;
 pub(super) use shares::Shares;
 use volumes::Volumes;
 

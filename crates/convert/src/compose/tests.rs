@@ -26,7 +26,8 @@ mod sharing;
 use std::fs;
 use std::path::Path;
 
-use super::{Batch, Input, Layout, Options, convert, convert_all, discover};
+use super::options::{Layout, Options};
+use super::{Batch, Input, convert, convert_all, discover};
 use crate::Conversion;
 use crate::report::{Report, Severity};
 

@@ -3,10 +3,12 @@
 
 use std::ops::Range;
 
-use super::variables::VariableId;
-
 /// Stands for the value of a variable that is unset or secret. No slice and no message can then reveal a secret.
 pub(super) const HIDDEN: char = '\u{fffc}';
+
+/// The position of a variable in the list of all variables.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct VariableId(pub(super) usize);
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Text {

@@ -9,12 +9,9 @@ use std::sync::Arc;
 pub use secrets_file::Secret;
 
 use super::secrets::{is_harmless, is_secret};
-use super::text::{Piece, Text};
+use super::text::{Piece, Text, VariableId};
 use crate::hcl::{Expr, Names, identifier};
 use crate::report::Location;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct VariableId(usize);
 
 #[derive(Debug)]
 struct Variable {

@@ -3,11 +3,14 @@
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
+use crate::compose::cache::Cache;
 use crate::compose::context::Context;
 use crate::compose::discover::{self, has_image, services};
-use crate::compose::load::{self, Cache, References, has_default_name, identity};
+use crate::compose::load::{self, References, has_default_name};
+use crate::compose::naming;
 use crate::compose::neighbours::Neighbours;
-use crate::compose::{Options, naming};
+use crate::compose::options::Options;
+use crate::compose::paths::identity;
 use crate::report::{Location, Report};
 
 /// The folders whose `compose.yaml` exists only to be extended.

@@ -3,13 +3,13 @@
 use std::collections::HashMap;
 
 use super::{add, add_secret, from_path};
-use crate::compose::Result;
 use crate::compose::app::App;
+use crate::compose::conceal::{KnownSecrets, conceal_config};
 use crate::compose::context::Context;
-use crate::compose::interpolate::Scope;
-use crate::compose::secrets::{KnownSecrets, conceal_config};
+use crate::compose::context::interpolate::Scope;
 use crate::compose::text::Text;
 use crate::hcl::Object;
+use crate::report::Result;
 use crate::yaml::{Fields, Node};
 
 /// Each key, and the folder of its files in the container.

@@ -6,8 +6,8 @@
 use std::collections::{BTreeSet, HashMap};
 
 use super::Project;
-use crate::compose::neighbours::Index;
-use crate::compose::network::names_on;
+use crate::compose::facts::Index;
+use crate::compose::facts::host_names::names_on;
 
 /// Returns the contested aliases of each project, or why the projects can't share a stack.
 /// `taken` has the host names in the stack, if an earlier run has written it.

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use super::{Project, SharedVolume};
-use crate::compose::neighbours::Index;
-use crate::compose::network::Existing;
-use crate::compose::storage::{FOLDER, is_kept_on_member, parents};
+use crate::compose::existing::Existing;
+use crate::compose::facts::Index;
+use crate::compose::facts::mounts::{FOLDER, is_kept_on_member, parents};
 
 /// The fact that a stack has a volume. The key is `STACK/VOLUME`, and the value the key of its source.
 pub(in crate::compose) const STACK_VOLUME: &str = "stack-volume";

@@ -3,9 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use super::origin::Origin;
-use super::{Loader, MAX_DEPTH, identity};
-use crate::compose::Result;
+use super::{Loader, MAX_DEPTH};
 use crate::compose::merge::merge;
+use crate::compose::paths::identity;
+use crate::report::Result;
 use crate::yaml::{Fields, Node};
 
 impl Loader<'_, '_> {

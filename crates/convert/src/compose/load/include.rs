@@ -5,9 +5,10 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use super::origin::Origin;
-use super::{Loader, MAX_DEPTH, identity};
-use crate::compose::Result;
+use super::{Loader, MAX_DEPTH};
 use crate::compose::merge::merge;
+use crate::compose::paths::identity;
+use crate::report::Result;
 use crate::yaml::{Entry, Fields, Node};
 
 /// What a file takes from those that it includes.

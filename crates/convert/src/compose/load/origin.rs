@@ -1,8 +1,9 @@
 //! Moves the settings of another file into the main file. They keep their variables, and their paths keep their targets.
 
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
 use crate::compose::context::Context;
+use crate::compose::paths::normalize;
 use crate::compose::text::HIDDEN;
 use crate::yaml::{Node, Value};
 
@@ -95,17 +96,4 @@ fn template(path: &Path) -> String {
     } else {
         format!("./{text}")
     }
-}
-
-/// Removes `.` and `folder/..`. Like Compose, it doesn't look at symbolic links.
-pub(super) fn normalize(path: &Path) -> PathBuf {
-    let mut normal = PathBuf::new();
-    for component in path.components() {
-        match component {
-            Component::CurDir => {}
-            Component::ParentDir if normal.file_name().is_some() => drop(normal.pop()),
-            other => normal.push(other),
-        }
-    }
-    normal
 }

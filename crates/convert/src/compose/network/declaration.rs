@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::lan::Segment;
-use crate::compose::Result;
 use crate::compose::context::Context;
-use crate::report::Location;
+use crate::report::{Location, Result};
 use crate::yaml::{Fields, Node};
 
 /// The fact that a project uses a network without creating it. The key is its name in Docker, as in the next two facts.

@@ -8,13 +8,12 @@ pub(super) use segment::Segment;
 
 use super::declaration::{Kind, Network};
 use super::membership::{Card, Membership, Mode};
-use crate::compose::Result;
 use crate::compose::app::App;
 use crate::compose::context::Context;
 use crate::compose::text::Text;
 use crate::compose::variables::VariableKind;
 use crate::hcl::{Expr, Object};
-use crate::report::Location;
+use crate::report::{Location, Result};
 use crate::yaml::Node;
 
 /// How a service is on the LAN.

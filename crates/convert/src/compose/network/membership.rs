@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::names::{Name, Rank};
-use crate::compose::Result;
+use super::names::Name;
 use crate::compose::app::App;
 use crate::compose::context::{Context, entries};
-use crate::report::Location;
+use crate::compose::facts::host_names::Rank;
+use crate::report::{Location, Result};
 use crate::yaml::{Fields, Node};
 
 /// Each network repeats the names of the service.

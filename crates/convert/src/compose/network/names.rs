@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use domain_spec::app::declared::is_host_name;
 
 use super::membership::Membership;
-use super::{Existing, PROXY};
 use crate::compose::app::App;
 use crate::compose::context::Context;
-use crate::compose::neighbours::Index;
+use crate::compose::existing::PROXY;
+use crate::compose::facts::host_names::Rank;
 use crate::hcl::{Expr, Object};
 use crate::report::Location;
 use crate::yaml::Node;
@@ -18,15 +18,6 @@ pub(super) struct Name {
     pub(super) text: String,
     pub(super) rank: Rank,
     location: Location,
-}
-
-/// Where a name comes from. On a private network, the earlier variant wins.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Rank {
-    App,
-    Container,
-    Alias,
-    Service,
 }
 
 impl Name {
@@ -39,46 +30,18 @@ impl Name {
     }
 }
 
-impl Rank {
-    const ALL: [Self; 4] = [Self::App, Self::Container, Self::Alias, Self::Service];
-
-    /// The kind of the fact that an app wants a name. The key is `NETWORK/NAME`, and the value the app.
-    pub(super) fn fact(self) -> &'static str {
-        match self {
-            Self::App => "app-name",
-            Self::Container => "container-name",
-            Self::Alias => "alias",
-            Self::Service => "service-name",
-        }
-    }
-}
-
-/// Returns each name that a project wants on a private network, and that project.
-pub(in crate::compose) fn names_on<'i>(network: &str, index: &'i Index) -> Vec<(&'i str, &'i str)> {
-    let (prefix, mut names) = (format!("{network}/"), Vec::new());
-    for (key, users) in Rank::ALL
-        .into_iter()
-        .flat_map(|rank| index.with_prefix(rank.fact(), &prefix))
-    {
-        names.extend(
-            users
-                .iter()
-                .map(|user| (&key[prefix.len()..], user.project.as_str())),
-        );
-    }
-    names
-}
-
 /// Renames the apps whose name is in use in the output folder: as an alias on a private network, or by the proxy.
-pub(in crate::compose) fn avoid_taken(apps: &mut [App<'_>], context: &mut Context<'_>) {
-    let existing = Existing::of(context);
+pub(in crate::compose) fn avoid_taken(
+    apps: &mut [App<'_>],
+    has_proxy: bool,
+    context: &mut Context<'_>,
+) {
+    let existing = &context.neighbours.existing;
     for position in 0..apps.len() {
         let old = apps[position].name.clone();
         let holder = match existing.alias_holder(&old) {
             Some(holder) => holder,
-            None if old == PROXY && crate::compose::routes::has_proxy(context) => {
-                "the module `proxy`"
-            }
+            None if old == PROXY && has_proxy => "the module `proxy`",
             None => continue,
         };
         let is_free = |name: &String| {
@@ -143,7 +106,9 @@ fn holder<'a>(network: &str, name: &str, context: &Context<'a>) -> Option<&'a st
     };
     let new = Rank::ALL.into_iter().find_map(first_new);
     let proxy = (network == PROXY && name == PROXY).then_some("the module `proxy`");
-    Existing::of(context)
+    context
+        .neighbours
+        .existing
         .holder(network, name)
         .or(proxy)
         .or(new.map(|one| one.value.as_str()))

@@ -2,15 +2,13 @@
 
 use std::collections::HashMap;
 
-use super::Existing;
-use super::names::Rank;
-use crate::compose::app::{App, host_label};
+use crate::compose::app::App;
 use crate::compose::context::Context;
+use crate::compose::existing::PROXY;
+use crate::compose::facts::host_names::Rank;
+use crate::compose::label::host_label;
 use crate::hcl::{Block, Expr, Names, Object};
 use crate::report::Location;
-
-/// The name of the proxy's app, and of the network on which it reaches its sites.
-pub(in crate::compose) const PROXY: &str = "proxy";
 
 /// The fact that a project is on a private network. The value is the network's name in Docker.
 const NETWORK: &str = "network";
@@ -84,7 +82,7 @@ fn earlier_name(wanted: &str, docker_name: &str, context: &Context<'_>) -> Optio
 }
 
 fn declare(name: String, context: &mut Context<'_>) -> PrivateNetwork {
-    let existing = Existing::of(context);
+    let existing = &context.neighbours.existing;
     let label = existing.network_label(&name).map(str::to_owned).unwrap_or_else(|| {
         let mut label = name.replace('-', "_");
         if label.starts_with(|letter: char| letter.is_ascii_digit()) {

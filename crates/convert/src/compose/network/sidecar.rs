@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use super::membership::{Membership, Mode};
-use super::names::Rank;
 use crate::compose::app::App;
 use crate::compose::context::Context;
+use crate::compose::facts::host_names::Rank;
 use crate::compose::grouping::NetworkOwner;
 use crate::hcl::Expr;
 

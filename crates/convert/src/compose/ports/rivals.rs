@@ -2,8 +2,8 @@
 
 use crate::compose::app::App;
 use crate::compose::context::Context;
+use crate::compose::existing::Proxy;
 use crate::compose::isolation;
-use crate::compose::network::{Existing, Proxy};
 use crate::report::Location;
 
 /// The fact that a `service` has a port such as `80/tcp`. The value is the app.
@@ -16,7 +16,9 @@ pub(super) fn claim(app: &mut App<'_>, port: &str, location: &Location, context:
     context.exports.publish(PORT, port, &app.name);
     let rival = match context.neighbours.before.users(PORT, port).first() {
         Some(other) => format!("The app {}", other.value),
-        None if WEB_PORTS.contains(&port) && Existing::of(context).proxy != Proxy::Missing => {
+        None if WEB_PORTS.contains(&port)
+            && context.neighbours.existing.proxy != Proxy::Missing =>
+        {
             "The proxy".to_owned()
         }
         None => return,

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use super::{Protection, Route};
-use crate::compose::dotenv::Pair;
+use crate::compose::context::dotenv::Pair;
 use crate::compose::text::Text;
 
 pub(super) fn routes(labels: &[Pair]) -> Vec<Route> {

@@ -1,8 +1,8 @@
 //! Writes the files that all projects with routes share: the module `proxy`, and the locals that merge its inputs.
 
-use crate::compose::Layout;
 use crate::compose::context::Context;
-use crate::compose::network::{Existing, Proxy};
+use crate::compose::existing::{Existing, Proxy};
+use crate::compose::options::Layout;
 use crate::compose::ports;
 use crate::hcl::{Block, Expr, Object, identifier};
 use crate::report::{Location, Severity};
@@ -14,7 +14,7 @@ const MODULE_FILE: &str = "proxy_module.tf";
 
 /// Whether a module serves `local.converted_sites`, or the converter may write one.
 pub(super) fn is_connected(context: &Context<'_>) -> bool {
-    let existing = Existing::of(context);
+    let existing = &context.neighbours.existing;
     match existing.proxy {
         Proxy::Connected => true,
         Proxy::Own => false,
@@ -34,7 +34,7 @@ pub(super) fn is_connected(context: &Context<'_>) -> bool {
 
 /// Whether the output folder has a proxy after this run.
 pub(in crate::compose) fn has_proxy(context: &Context<'_>) -> bool {
-    Existing::of(context).proxy != Proxy::Missing
+    context.neighbours.existing.proxy != Proxy::Missing
         || !context.neighbours.all.users(ROUTES.0, ROUTES.1).is_empty() && is_connected(context)
 }
 
@@ -55,7 +55,7 @@ pub(super) fn serve(local: &str, location: &Location, context: &mut Context<'_>)
         .users(ROUTES.0, ROUTES.1)
         .iter()
         .map(|one| one.value.as_str());
-    let existing = Existing::of(context);
+    let existing = &context.neighbours.existing;
     let locals = locals.chain(existing.has_plain_routes.then_some("routes"));
     context
         .exports

@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 
 use super::{Protection, Route};
+use crate::compose::context::dotenv::Pair;
 use crate::compose::context::{Context, entries};
-use crate::compose::dotenv::Pair;
 use crate::compose::text::Text;
 use crate::yaml::Node;
 

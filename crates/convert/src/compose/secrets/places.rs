@@ -26,7 +26,7 @@ impl Program {
 }
 
 /// Whether the argument after `option` is a secret.
-pub(super) fn takes_secret(option: &str, program: Program) -> bool {
+pub(in crate::compose) fn takes_secret(option: &str, program: Program) -> bool {
     let is_option =
         option.starts_with('-') && !option.contains(['=', ' ']) && !option.starts_with("--no-");
     // In `-ppassword` of MySQL, the option has its value already.
@@ -36,7 +36,7 @@ pub(super) fn takes_secret(option: &str, program: Program) -> bool {
 }
 
 /// Returns the places of secrets in ascending order. They may overlap.
-pub(super) fn find(text: &str, program: Program) -> Vec<Range<usize>> {
+pub(in crate::compose) fn find(text: &str, program: Program) -> Vec<Range<usize>> {
     let mut found = [
         in_words(text, program),
         inline_settings(text),
@@ -130,7 +130,7 @@ fn inline_value(text: &str, start: usize) -> Range<usize> {
 }
 
 /// Like [`find`] for a config file, where a value reaches to the end of its line or its block.
-pub(super) fn find_in_config(text: &str) -> Vec<Range<usize>> {
+pub(in crate::compose) fn find_in_config(text: &str) -> Vec<Range<usize>> {
     let mut found = private_keys(text);
     let mut start = 0;
     for line in text.split_inclusive('\n') {

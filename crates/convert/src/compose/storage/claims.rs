@@ -1,12 +1,13 @@
 //! Tells the run what an app mounts, and puts each mount into the shared volume that the run has chosen for it.
 
-use super::classify::{FOLDER, Purpose, is_media};
+use super::classify::{Purpose, is_media};
 use super::content::{Content, has_word, is_named_config};
 use super::parse::{Mount, Source};
 use super::places::place;
 use super::{flags, last_name};
 use crate::compose::app::App;
 use crate::compose::context::Context;
+use crate::compose::facts::mounts::FOLDER;
 use crate::compose::grouping::{MountKind, VolumeClaim};
 use crate::compose::text::Text;
 use crate::report::Severity;

@@ -8,12 +8,11 @@ use super::places::place;
 use super::shares::Share;
 use super::{flags, last_name};
 use crate::compose::context::Context;
+use crate::compose::facts::mounts::FOLDER;
 use crate::compose::files::local_path;
 use crate::compose::settings::clean_path;
 use crate::compose::text::Text;
 
-/// The prefix of the key of a volume that replaces a folder.
-pub(in crate::compose) const FOLDER: &str = "folder ";
 /// The prefix of the key of a named volume.
 pub(super) const NAMED: &str = "named ";
 

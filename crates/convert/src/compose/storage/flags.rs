@@ -4,10 +4,10 @@ use domain_spec::app::mount::is_within;
 
 use super::classify::is_absolute;
 use super::places::place;
-use super::projects::{KEPT, REPLACED};
-use crate::compose::Options;
 use crate::compose::context::Context;
+use crate::compose::facts::mounts::{KEPT, REPLACED};
 use crate::compose::neighbours::Neighbours;
+use crate::compose::options::Options;
 use crate::compose::text::Text;
 use crate::report::{Location, Report};
 

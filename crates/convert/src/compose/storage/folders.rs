@@ -9,9 +9,10 @@ use super::classify::Purpose;
 use super::content::{ConfigFile, Content};
 use super::parse::Mount;
 use crate::compose::app::App;
+use crate::compose::conceal::KnownSecrets;
 use crate::compose::context::Context;
-use crate::compose::secrets::KnownSecrets;
-use crate::compose::{Result, files};
+use crate::compose::files;
+use crate::report::Result;
 
 /// Drops the files that another mount of the app hides. A volume gets no files if the app would have too many.
 pub(super) fn trim(mounts: &mut [(Purpose, Mount)]) {

@@ -4,11 +4,14 @@ use std::collections::HashMap;
 
 use domain_spec::app::mount::is_within;
 
-use super::classify::{FOLDER, NAMED, Purpose};
+use super::classify::{NAMED, Purpose};
 use super::parse::{Mount, Source};
-use super::places::{Group, Use, parents};
-use super::projects::{self, KEPT, Other, REPLACED, UNSET, VOLUME, overlapping};
+use super::places::{Group, Use};
+use super::projects;
 use crate::compose::context::Context;
+use crate::compose::facts::mounts::{
+    FOLDER, KEPT, Other, REPLACED, UNSET, VOLUME, overlapping, parents,
+};
 use crate::compose::grouping::STACK_VOLUME;
 use crate::report::Severity;
 

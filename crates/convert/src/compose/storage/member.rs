@@ -3,13 +3,14 @@
 use super::classify::is_absolute;
 use super::last_name;
 use super::parse::Mount;
-use crate::compose::Result;
-use crate::compose::app::{App, host_label};
+use crate::compose::app::App;
 use crate::compose::context::Context;
+use crate::compose::label::host_label;
 use crate::compose::settings::clean_path;
 use crate::compose::text::Text;
 use crate::compose::variables::VariableKind;
 use crate::hcl::{Expr, Object};
+use crate::report::Result;
 
 pub(super) fn folder(
     app: &mut App<'_>,

@@ -5,7 +5,6 @@ use super::parse::{Mount, Source};
 use super::places::place;
 use crate::compose::app::App;
 use crate::compose::context::Context;
-use crate::compose::network::Existing;
 use crate::report::Location;
 
 /// `volume` is its name in Incus.
@@ -50,7 +49,7 @@ pub(super) fn report(
 pub(in crate::compose) fn report_first_start(apps: &[App<'_>], context: &mut Context<'_>) {
     let is_new = context
         .joint_stack()
-        .is_none_or(|joint| !Existing::of(context).stacks.contains_key(&joint.name));
+        .is_none_or(|joint| !context.neighbours.existing.stacks.contains_key(&joint.name));
     for app in apps
         .iter()
         .filter(|app| !app.is_job() && app.body.get("volumes").is_some())

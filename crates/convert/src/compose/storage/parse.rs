@@ -4,14 +4,13 @@ use std::collections::HashMap;
 
 use super::content::looks_like_file;
 use super::shares::{Share, Shares};
-use crate::compose::Result;
 use crate::compose::app::App;
 use crate::compose::context::Context;
 use crate::compose::grouping::SharedVolume;
 use crate::compose::limits;
 use crate::compose::settings::clean_path;
 use crate::compose::text::{HIDDEN, Text};
-use crate::report::{Diagnostic, Location};
+use crate::report::{Diagnostic, Location, Result};
 use crate::yaml::{Fields, Node};
 
 pub(super) struct Mount {

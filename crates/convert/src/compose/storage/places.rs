@@ -1,17 +1,14 @@
 //! Finds the mounts that show the same files under Docker, because their sources are equal or nested.
 
 use std::collections::{BTreeMap, HashSet};
-use std::path::{Component, Path, PathBuf};
 
 use super::classify::Purpose;
 use super::parse::{Mount, Source};
 use crate::compose::context::Context;
+use crate::compose::facts::mounts::{normalize, parents};
 use crate::compose::files::local_path;
 use crate::compose::settings::clean_path;
 use crate::compose::text::Text;
-
-/// How many parents of a path are compared with the other paths.
-const MAX_DEPTH: usize = 32;
 
 /// A mount of a file or a folder of the user.
 pub(super) struct Use<'m> {
@@ -77,25 +74,4 @@ pub(super) fn place(source: &Text, context: &Context<'_>) -> String {
     };
     let path = local.and_then(|path| std::path::absolute(path).ok());
     normalize(&path.unwrap_or_else(|| written.into()))
-}
-
-/// Resolves `..` without reading links, as Compose does.
-pub(in crate::compose) fn normalize(path: &Path) -> String {
-    let mut place = PathBuf::new();
-    for name in path.components() {
-        if name == Component::ParentDir {
-            place.pop();
-        } else {
-            place.push(name);
-        }
-    }
-    place
-        .to_string_lossy()
-        .replace(std::path::MAIN_SEPARATOR, "/")
-}
-
-/// Returns the folders that contain `place`, from the outermost on.
-pub(in crate::compose) fn parents(place: &str) -> impl Iterator<Item = &str> {
-    let ends = place.match_indices('/').take(MAX_DEPTH);
-    ends.map(|(end, _)| &place[..end])
 }

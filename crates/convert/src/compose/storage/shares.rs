@@ -7,14 +7,14 @@ use std::collections::HashMap;
 use std::rc::Rc;
 
 use super::parse::Mount;
-use crate::compose::Result;
-use crate::compose::app::{App, host_label};
+use crate::compose::app::App;
 use crate::compose::context::Context;
+use crate::compose::label::host_label;
 use crate::compose::settings::clean_path;
 use crate::compose::text::Text;
 use crate::compose::variables::VariableKind;
 use crate::hcl::{Expr, Object, identifier};
-use crate::report::Location;
+use crate::report::{Location, Result};
 use crate::yaml::Node;
 use options::MountOptions;
 

@@ -2,11 +2,11 @@
 
 use std::collections::HashMap;
 
-use super::classify::{FOLDER, Purpose, is_absolute, is_media};
+use super::classify::{Purpose, is_absolute, is_media};
 use super::content::Content;
 use super::places::{Group, Use};
-use super::projects::{KEPT, REPLACED, overlapping};
 use crate::compose::context::Context;
+use crate::compose::facts::mounts::{FOLDER, KEPT, REPLACED, overlapping};
 use crate::compose::settings::clean_path;
 use crate::report::Severity;
 

@@ -5,13 +5,14 @@ use std::collections::HashMap;
 use domain_spec::app::volume_name;
 use domain_spec::stack;
 
-use super::classify::{FOLDER, Purpose};
+use super::classify::Purpose;
 use super::content::Content;
 use super::parse::{Mount, Source};
-use crate::compose::app::{App, host_label};
+use crate::compose::app::App;
 use crate::compose::context::Context;
+use crate::compose::facts::mounts::FOLDER;
 use crate::compose::grouping::{STACK_VOLUME, SharedVolume};
-use crate::compose::network::Existing;
+use crate::compose::label::host_label;
 use crate::hcl::{Names, Object};
 
 /// The volumes of a project. The maps have the keys of their sources.
@@ -47,7 +48,9 @@ impl Volumes {
             Some(volume) => host_label(&volume.name, "data"),
             None => wanted.to_owned(),
         };
-        let existing = Existing::of(context)
+        let existing = context
+            .neighbours
+            .existing
             .stacks
             .get(stack)
             .filter(|_| context.joint_stack().is_some());

@@ -2,9 +2,9 @@
 
 use std::net::Ipv4Addr;
 
-use crate::compose::Result;
 use crate::compose::context::Context;
 use crate::compose::text::Text;
+use crate::report::Result;
 use crate::yaml::Node;
 
 #[derive(Default)]

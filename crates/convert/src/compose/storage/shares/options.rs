@@ -3,10 +3,9 @@
 use std::collections::BTreeSet;
 
 use super::{Protocol, password_name};
-use crate::compose::Result;
 use crate::compose::context::Context;
 use crate::compose::text::{HIDDEN, Piece, Text};
-use crate::report::{Diagnostic, Location, Report};
+use crate::report::{Diagnostic, Location, Report, Result};
 use crate::yaml::Node;
 
 const NFS_VERSIONS: [&str; 5] = ["3", "4", "4.0", "4.1", "4.2"];

@@ -4,14 +4,14 @@ use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use crate::compose::Result;
+use crate::report::Result;
 use crate::yaml::{self, Node};
 
 /// The cache starts again above this size.
 const MAX_SIZE: usize = 4 << 20;
 
 #[derive(Default)]
-pub(in crate::compose) struct Cache {
+pub(super) struct Cache {
     files: HashMap<PathBuf, Rc<[Node]>>,
     size: usize,
     env_files: HashMap<PathBuf, Rc<str>>,
@@ -19,7 +19,7 @@ pub(in crate::compose) struct Cache {
 
 impl Cache {
     /// Reads a file of `--env-file`. It may be a pipe, which has its text only once.
-    pub(in crate::compose) fn env_file(&mut self, path: &Path) -> Result<Rc<str>> {
+    pub(super) fn env_file(&mut self, path: &Path) -> Result<Rc<str>> {
         if !self.env_files.contains_key(path) {
             self.env_files
                 .insert(path.to_owned(), crate::input::read_text(path)?.into());

@@ -3,29 +3,28 @@
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 
-use super::Result;
-use super::context::Context;
+use super::Context;
 use super::dotenv::{self, Format};
-use super::load::identity;
-use super::secrets::is_secret;
-use super::text::Text;
+use crate::compose::paths::identity;
+use crate::compose::secrets::is_secret;
+use crate::compose::text::Text;
 use crate::input;
-use crate::report::{Diagnostic, Location};
+use crate::report::{Diagnostic, Location, Result};
 
 /// The limit for defaults inside of defaults.
 const MAX_DEPTH: usize = 16;
 
 /// A value for interpolation, and where it is set.
-pub(super) type Definition = (Text, Location);
+pub(in crate::compose) type Definition = (Text, Location);
 
 /// The values of a file such as `.env`.
-pub(super) type Scope = HashMap<String, Definition>;
+pub(in crate::compose) type Scope = HashMap<String, Definition>;
 
 const PROJECT_NAME: &str = "COMPOSE_PROJECT_NAME";
 
 impl Context<'_> {
     /// Reads the values of an `include` from `files`, or else from `.env` in `folder`. Returns the number of their scope.
-    pub(super) fn add_scope(
+    pub(in crate::compose) fn add_scope(
         &mut self,
         parent: usize,
         files: &[PathBuf],
@@ -43,7 +42,11 @@ impl Context<'_> {
     }
 
     /// Adds the values of the folder's `.env` to a scope, if it has one.
-    pub(super) fn define_defaults(&mut self, scope: usize, folder: &Path) -> Result<()> {
+    pub(in crate::compose) fn define_defaults(
+        &mut self,
+        scope: usize,
+        folder: &Path,
+    ) -> Result<()> {
         let path = folder.join(".env");
         if !path.is_file() {
             return Ok(());
@@ -52,7 +55,12 @@ impl Context<'_> {
     }
 
     /// Adds the values of a file to a scope.
-    pub(super) fn define(&mut self, scope: usize, path: &Path, text: &str) -> Result<()> {
+    pub(in crate::compose) fn define(
+        &mut self,
+        scope: usize,
+        path: &Path,
+        text: &str,
+    ) -> Result<()> {
         let file = Location::of_file(path).with_scope(scope);
         let pairs = dotenv::parse(text, &file, Format::Compose, self)?.into_iter();
         let values = pairs.filter_map(|pair| Some((pair.key, (pair.value?, pair.location))));
@@ -69,7 +77,7 @@ impl Context<'_> {
     }
 
     /// Interpolates `raw`. `local` has the earlier lines of the file that is being read, and has the lowest priority.
-    pub(super) fn interpolate(
+    pub(in crate::compose) fn interpolate(
         &mut self,
         raw: &str,
         local: &Scope,
@@ -79,7 +87,7 @@ impl Context<'_> {
     }
 
     /// Returns the value of a variable, if the shell or a file sets it.
-    pub(super) fn lookup(
+    pub(in crate::compose) fn lookup(
         &mut self,
         name: &str,
         local: &Scope,

@@ -2,11 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use crate::compose::context::Context;
 use crate::outline::{self, Block};
 
+/// The name of the proxy's app, and of the network on which it reaches its sites.
+pub(super) const PROXY: &str = "proxy";
+
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::compose) enum Proxy {
+pub(super) enum Proxy {
     #[default]
     Missing,
     /// The user gives it its sites.
@@ -16,25 +18,25 @@ pub(in crate::compose) enum Proxy {
 }
 
 #[derive(Debug, Clone)]
-pub(in crate::compose) struct ExistingStack {
-    pub(in crate::compose) label: String,
-    pub(in crate::compose) volumes: BTreeSet<String>,
-    pub(in crate::compose) may_be_isolated: bool,
+pub(super) struct ExistingStack {
+    pub(super) label: String,
+    pub(super) volumes: BTreeSet<String>,
+    pub(super) may_be_isolated: bool,
 }
 
 #[derive(Debug, Default, Clone)]
-pub(in crate::compose) struct Existing {
+pub(super) struct Existing {
     /// The stacks by their name.
-    pub(in crate::compose) stacks: HashMap<String, ExistingStack>,
+    pub(super) stacks: HashMap<String, ExistingStack>,
     /// A word in the `stack` of some apps → their names and aliases.
     stack_names: HashMap<String, Vec<String>>,
     /// Whether `local.backup` is a whole value for the attribute `backup`.
-    pub(in crate::compose) has_backup_local: bool,
-    pub(in crate::compose) proxy: Proxy,
+    pub(super) has_backup_local: bool,
+    pub(super) proxy: Proxy,
     /// Whether a conversion outside a project of `init` has left sites. Such a conversion records no facts.
-    pub(in crate::compose) has_plain_routes: bool,
-    pub(in crate::compose) has_proxy_variable: bool,
-    pub(in crate::compose) has_proxy_output: bool,
+    pub(super) has_plain_routes: bool,
+    pub(super) has_proxy_variable: bool,
+    pub(super) has_proxy_output: bool,
     files: BTreeSet<String>,
     /// The labels of all private networks.
     labels: BTreeSet<String>,
@@ -47,23 +49,15 @@ pub(in crate::compose) struct Existing {
 }
 
 impl Existing {
-    pub(in crate::compose) fn of<'a>(context: &Context<'a>) -> &'a Self {
-        &context.neighbours.existing
-    }
-
     /// Returns the names and the aliases of the apps in a stack.
-    pub(in crate::compose) fn host_names(
-        &self,
-        name: &str,
-        stack: &ExistingStack,
-    ) -> BTreeSet<&str> {
+    pub(super) fn host_names(&self, name: &str, stack: &ExistingStack) -> BTreeSet<&str> {
         let lists = [name, &stack.label]
             .into_iter()
             .filter_map(|word| self.stack_names.get(word));
         lists.flatten().map(String::as_str).collect()
     }
 
-    pub(in crate::compose) fn has_file(&self, name: &str) -> bool {
+    pub(super) fn has_file(&self, name: &str) -> bool {
         self.files.contains(name)
     }
 
@@ -93,7 +87,7 @@ impl Existing {
         }
     }
 
-    pub(in crate::compose) fn add_file(&mut self, name: &str, text: &str) {
+    pub(super) fn add_file(&mut self, name: &str, text: &str) {
         self.files.insert(name.to_owned());
         let is_json = text.trim_start().starts_with('{');
         if !is_json {
@@ -155,7 +149,7 @@ impl Existing {
     }
 
     fn add_app(&mut self, app: &str, networks: &str, aliases: &str) {
-        if app == super::PROXY {
+        if app == PROXY {
             self.proxy = self.proxy.max(Proxy::Own);
         }
         self.apps.insert(

@@ -2,30 +2,33 @@
 
 use std::path::Path;
 
-use super::Result;
-use super::context::Context;
+use super::Context;
 use super::interpolate::Scope;
-use super::text::Text;
+use crate::compose::text::Text;
 use crate::input;
-use crate::report::{Diagnostic, Location};
+use crate::report::{Diagnostic, Location, Result};
 
 /// A variable of a file, or of a list or a mapping in the Compose file.
 #[derive(Debug, Clone)]
-pub(super) struct Pair {
-    pub(super) key: String,
+pub(in crate::compose) struct Pair {
+    pub(in crate::compose) key: String,
     /// `None` for a key without `=`.
-    pub(super) value: Option<Text>,
-    pub(super) location: Location,
+    pub(in crate::compose) value: Option<Text>,
+    pub(in crate::compose) location: Location,
 }
 
 /// With `Raw`, a value is the rest of its line, as it is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Format {
+pub(in crate::compose) enum Format {
     Compose,
     Raw,
 }
 
-pub(super) fn read(path: &Path, format: Format, context: &mut Context<'_>) -> Result<Vec<Pair>> {
+pub(in crate::compose) fn read(
+    path: &Path,
+    format: Format,
+    context: &mut Context<'_>,
+) -> Result<Vec<Pair>> {
     parse(
         &input::read_text(path)?,
         &Location::of_file(path),
@@ -34,7 +37,7 @@ pub(super) fn read(path: &Path, format: Format, context: &mut Context<'_>) -> Re
     )
 }
 
-pub(super) fn parse(
+pub(in crate::compose) fn parse(
     text: &str,
     file: &Location,
     format: Format,

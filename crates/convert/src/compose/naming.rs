@@ -4,7 +4,6 @@ use std::path::Path;
 
 use super::context::Context;
 use super::label::host_label;
-use super::output_folder;
 use super::paths::identity;
 use crate::report::{Location, Result};
 use crate::yaml::Node;
@@ -53,7 +52,7 @@ pub(super) fn name_project(declared: Option<&Node>, context: &mut Context<'_>) -
     let usual = chosen.unwrap_or_else(|| of_folder.to_string());
     let better = telling_folders(&folder)
         .next()
-        .filter(|_| !context.has_chosen_name && !has_older_result(&usual, context));
+        .filter(|_| !context.has_chosen_name);
     let wanted = context
         .options
         .name
@@ -80,14 +79,6 @@ pub(super) fn name_project(declared: Option<&Node>, context: &mut Context<'_>) -
     context.name_variable = Some(in_docker);
     context.project = name;
     Ok(())
-}
-
-/// Whether release 0.3 may have converted this project under `name`. Under a better name, its apps would run twice.
-fn has_older_result(name: &str, context: &Context<'_>) -> bool {
-    context.options.out.as_ref().is_some_and(|out| {
-        crate::outline::read_file(&out.join(valid_name(name) + ".tf"))
-            .is_ok_and(|text| !text.contains(output_folder::MARK))
-    })
 }
 
 /// Returns the names of `folder` and of the three above it that say something. Those of the system and of homes don't.

@@ -4,7 +4,7 @@ pub(super) mod dotenv;
 pub(super) mod interpolate;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use domain_spec::value::duration;
@@ -13,7 +13,7 @@ use super::cache::Cache;
 use super::exports::Exports;
 use super::grouping::JointStack;
 use super::neighbours::Neighbours;
-use super::options::Options;
+use super::options::{Layout, Options};
 use super::text::Text;
 use super::variables::Variables;
 use crate::hcl::Expr;
@@ -25,30 +25,42 @@ use interpolate::Scope;
 /// The limit for all text that variables and files add. Without it, ten short lines of `.env` could fill the memory.
 const MAX_EXPANSION: usize = 16 << 20;
 
+/// A step reads `options`, `neighbours` and `project`. It writes `report`, `variables` and `output`.
 pub(super) struct Context<'a> {
     pub(super) options: &'a Options,
-    /// The folder of the main file.
-    pub(super) folder: &'a Path,
+    pub(super) neighbours: &'a Neighbours,
+    /// The loader sets it, before the first step.
+    pub(super) project: ProjectNames,
+
+    pub(super) report: Report,
+    pub(super) variables: Variables,
+    pub(super) output: Output,
+
     /// The values for interpolation: of the main file, and then of each `include`, with the number of its parent.
-    pub(super) scopes: Vec<(Option<usize>, Scope)>,
-    /// The value of `${COMPOSE_PROJECT_NAME}`, once the project has a name.
+    scopes: Vec<(Option<usize>, Scope)>,
+    /// The bytes that count against [`MAX_EXPANSION`].
+    expansion: usize,
+}
+
+#[derive(Default)]
+pub(super) struct ProjectNames {
+    /// The name in the result.
+    pub(super) name: String,
+    /// The name in Docker, with which the project's networks and volumes begin there.
+    pub(super) compose_name: String,
+    /// The value of `${COMPOSE_PROJECT_NAME}`.
     pub(super) name_variable: Option<String>,
     /// Whether the input names the project.
     pub(super) has_chosen_name: bool,
-    pub(super) variables: Variables,
-    pub(super) report: Report,
+}
+
+/// What the steps produce besides their HCL.
+#[derive(Default)]
+pub(super) struct Output {
     pub(super) images: BTreeSet<String>,
     /// The config files for the output folder, by their path in it.
     pub(super) copies: BTreeMap<PathBuf, Vec<u8>>,
-    /// The name of the project, if the result shares its folder with other HCL.
-    pub(super) namespace: Option<String>,
-    /// The name of the project.
-    pub(super) project: String,
-    /// The name of the project in Docker, with which its networks and volumes begin there.
-    pub(super) compose_name: String,
-    pub(super) neighbours: &'a Neighbours,
     pub(super) exports: Exports,
-    expansion: usize,
 }
 
 impl<'a> Context<'a> {
@@ -58,40 +70,33 @@ impl<'a> Context<'a> {
         neighbours: &'a Neighbours,
         cache: &mut Cache,
     ) -> Result<Self> {
-        let folder = options
-            .file
-            .parent()
-            .filter(|folder| !folder.as_os_str().is_empty())
-            .unwrap_or(Path::new("."));
         let mut context = Self {
             options,
-            folder,
-            scopes: vec![(None, Scope::new())],
-            name_variable: None,
-            has_chosen_name: false,
-            variables: Variables::new(options.stored_secrets.clone()),
-            report: Report::default(),
-            images: BTreeSet::new(),
-            copies: BTreeMap::new(),
-            namespace: None,
-            project: String::new(),
-            compose_name: String::new(),
             neighbours,
-            exports: Exports::default(),
+            project: ProjectNames::default(),
+            report: Report::default(),
+            variables: Variables::new(options.stored_secrets.clone()),
+            output: Output::default(),
+            scopes: vec![(None, Scope::new())],
             expansion: 0,
         };
         for path in &options.env_files {
             context.define(0, path, &cache.env_file(path)?)?;
         }
         if options.env_files.is_empty() {
-            context.define_defaults(0, folder)?;
+            context.define_defaults(0, options.folder())?;
         }
         Ok(context)
     }
 
+    /// Returns the name of the project, if the result shares its folder with other HCL.
+    pub(super) fn namespace(&self) -> Option<&str> {
+        (self.options.layout == Layout::Shared).then_some(&self.project.name)
+    }
+
     /// Returns a name of HCL that no other conversion in the folder has.
     pub(super) fn qualify(&self, name: &str) -> String {
-        match &self.namespace {
+        match self.namespace() {
             Some(namespace) => format!("{}_{name}", crate::hcl::identifier(namespace)),
             None => name.to_owned(),
         }
@@ -99,12 +104,12 @@ impl<'a> Context<'a> {
 
     /// Returns the stack that the project shares with others.
     pub(super) fn joint_stack(&self) -> Option<&'a JointStack> {
-        self.neighbours.grouping.stack(&self.project)
+        self.neighbours.grouping.stack(&self.project.name)
     }
 
     pub(super) fn stack_name(&self) -> &str {
         self.joint_stack()
-            .map_or(&self.project, |joint| &joint.name)
+            .map_or(&self.project.name, |joint| &joint.name)
     }
 
     /// Counts bytes against [`MAX_EXPANSION`].

@@ -57,7 +57,7 @@ fn read_file(app: &mut App<'_>, node: &Node, context: &mut Context<'_>) -> Resul
         fields.finish(&mut context.report);
     }
     let path = context.value(path.ok_or_else(|| node.error("The entry has no `path`."))?)?;
-    let file = context.folder.join(&path);
+    let file = context.options.folder().join(&path);
     if context.is_exhausted() {
         return Ok(Vec::new());
     } else if file.exists() {

@@ -37,7 +37,7 @@ pub(super) fn local_path(source: &Text, context: &Context<'_>) -> Option<PathBuf
     let path = source.known()?;
     match path.strip_prefix("~/") {
         Some(rest) => Some(Path::new(context.setting("HOME")?).join(rest)),
-        None => Some(context.folder.join(path)),
+        None => Some(context.options.folder().join(path)),
     }
 }
 
@@ -178,7 +178,7 @@ fn add_secret(app: &mut App<'_>, target: &str, content: Expr) -> String {
 /// Returns the path of a copy in the output folder. A file that needs no copy, or is outside the project, stays where it is.
 fn copy(path: &Path, bytes: Vec<u8>, context: &mut Context<'_>) -> Expr {
     let inside = absolute(path)
-        .strip_prefix(absolute(context.folder))
+        .strip_prefix(absolute(context.options.folder()))
         .ok()
         .map(Path::to_owned);
     let needs_copy = context
@@ -188,13 +188,13 @@ fn copy(path: &Path, bytes: Vec<u8>, context: &mut Context<'_>) -> Expr {
         .is_some_and(|out| !absolute(path).starts_with(absolute(out)));
     let Some(copy) = inside.filter(|_| needs_copy).map(|inside| {
         Path::new("files")
-            .join(context.namespace.as_deref().unwrap_or_default())
+            .join(context.namespace().unwrap_or_default())
             .join(inside)
     }) else {
         return original(path, context);
     };
     let expr = in_module(&copy);
-    context.copies.insert(copy, bytes);
+    context.output.copies.insert(copy, bytes);
     expr
 }
 

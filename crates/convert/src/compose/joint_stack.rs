@@ -26,7 +26,7 @@ pub(super) fn join(stack: Stack, joint: &JointStack, context: &mut Context<'_>) 
     if let Some(other) = joint
         .opened_by
         .as_ref()
-        .filter(|_| !context.exports.needs.prevents_isolation)
+        .filter(|_| !context.output.exports.needs.prevents_isolation)
     {
         context.report.warn(&file, format!("The stack {name} can't be isolated, because of the project {other}. So other instances on its member reach the unpublished ports of this project."));
     }
@@ -39,7 +39,7 @@ pub(super) fn join(stack: Stack, joint: &JointStack, context: &mut Context<'_>) 
             format!("Check the variable `{}`. {MEMBER}", stack.member_variable()),
         );
     }
-    context.exports.stack = Some(stack);
+    context.output.exports.stack = Some(stack);
 }
 
 /// The converter changes no stack of an earlier run, so the user must add what the project needs.

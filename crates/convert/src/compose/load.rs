@@ -100,7 +100,7 @@ impl Loader<'_, '_> {
     fn main(&mut self) -> Result<Node> {
         let options = self.context.options;
         let main = Location::of_file(&options.file);
-        let automatic = first_file(self.context.folder, OVERRIDE_NAMES)
+        let automatic = first_file(self.context.options.folder(), OVERRIDE_NAMES)
             .filter(|_| has_default_name(&options.file) && options.overrides.is_empty());
         if let Some(path) = &automatic {
             self.context.report.guess(
@@ -121,7 +121,7 @@ impl Loader<'_, '_> {
         }
         // The paths of `include` and `extends` may use the name.
         let declared = documents.iter().rev().find_map(|one| one.get("name"));
-        naming::name_project(declared, self.context)?;
+        self.context.project = naming::name_project(declared, self.context)?;
         self.resolve(&documents, &Origin::default())?
             .ok_or_else(|| Diagnostic::error(&main, "The file is empty."))
     }
@@ -158,7 +158,7 @@ impl Loader<'_, '_> {
     }
 
     fn on_disk(&self, path: &Path) -> PathBuf {
-        normalize(&self.context.folder.join(path))
+        normalize(&self.context.options.folder().join(path))
     }
 
     /// Reads the file that `setting` names.

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::context::Context;
+use super::context::{Context, ProjectNames};
 use super::label::host_label;
 use super::paths::identity;
 use crate::report::{Location, Result};
@@ -38,9 +38,11 @@ pub fn valid_name(text: &str) -> String {
     host_label(text, "project")
 }
 
-/// Sets the names of the project in `context`.
-pub(super) fn name_project(declared: Option<&Node>, context: &mut Context<'_>) -> Result<()> {
-    let folder = identity(context.folder);
+pub(super) fn name_project(
+    declared: Option<&Node>,
+    context: &mut Context<'_>,
+) -> Result<ProjectNames> {
+    let folder = identity(context.options.folder());
     let of_folder = folder.file_name().unwrap_or_default().to_string_lossy();
     let chosen = match context.setting("COMPOSE_PROJECT_NAME") {
         Some(name) => Some(name.to_owned()),
@@ -48,11 +50,9 @@ pub(super) fn name_project(declared: Option<&Node>, context: &mut Context<'_>) -
     };
     let chosen = chosen.filter(|name| !name.is_empty());
     let in_docker = as_in_docker(chosen.as_deref().unwrap_or(&of_folder));
-    context.has_chosen_name = chosen.is_some();
+    let has_chosen_name = chosen.is_some();
     let usual = chosen.unwrap_or_else(|| of_folder.to_string());
-    let better = telling_folders(&folder)
-        .next()
-        .filter(|_| !context.has_chosen_name);
+    let better = telling_folders(&folder).next().filter(|_| !has_chosen_name);
     let wanted = context
         .options
         .name
@@ -71,14 +71,17 @@ pub(super) fn name_project(declared: Option<&Node>, context: &mut Context<'_>) -
         ));
     }
     // Two projects in folders called `docker` must not seem to share `docker_default` or `docker_data`.
-    context.compose_name = if *wanted == usual {
+    let compose_name = if *wanted == usual {
         in_docker.clone()
     } else {
         name.clone()
     };
-    context.name_variable = Some(in_docker);
-    context.project = name;
-    Ok(())
+    Ok(ProjectNames {
+        name,
+        compose_name,
+        name_variable: Some(in_docker),
+        has_chosen_name,
+    })
 }
 
 /// Returns the names of `folder` and of the three above it that say something. Those of the system and of homes don't.

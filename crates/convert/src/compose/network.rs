@@ -37,7 +37,7 @@ pub(super) fn convert(
     declared: Option<&Node>,
     context: &mut Context<'_>,
 ) -> Topology {
-    context.exports.needs.apps = apps.iter().map(|app| app.name.clone()).collect();
+    context.output.exports.needs.apps = apps.iter().map(|app| app.name.clone()).collect();
     let networks = declaration::read(declared, context);
     let memberships = Vec::from_iter(apps.iter_mut().map(|app| Membership::read(app, context)));
     lan::convert(apps, &memberships, &networks, stack.is_some(), context);

@@ -1,7 +1,7 @@
 //! What the caller asks of a conversion.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use domain_spec::image::ImageConfig;
@@ -39,6 +39,16 @@ pub struct Options {
     /// The names in the secrets file of the output folder. If unset, secrets become variables.
     pub stored_secrets: Option<Arc<BTreeSet<String>>>,
     pub destination: Arc<Destination>,
+}
+
+impl Options {
+    /// Returns the folder of the main file.
+    pub(super) fn folder(&self) -> &Path {
+        self.file
+            .parent()
+            .filter(|folder| !folder.as_os_str().is_empty())
+            .unwrap_or(Path::new("."))
+    }
 }
 
 /// What the output folder holds besides the result.

@@ -28,9 +28,8 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
     }
     // The loader has read the name.
     fields.take("name");
-    let name = context.project.clone();
+    let name = context.project.name.clone();
     if context.options.layout == Layout::Shared {
-        context.namespace = Some(name.clone());
         context.variables.set_prefix(context.qualify(""));
     }
     routes::publish_entry_points(services, context);
@@ -77,7 +76,7 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
     storage::report_first_start(&apps, context);
     let mut protection = protection::attributes(&apps, context);
     // A restricted route leads to the workload's address on the bridge.
-    context.exports.needs.prevents_isolation =
+    context.output.exports.needs.prevents_isolation =
         routes.has_restricted() || apps.iter().any(isolation::has_own_card);
     if has_stack {
         blocks.extend(convert_stack(
@@ -164,11 +163,11 @@ fn convert_stack(
         .as_ref()
         .filter(|_| joint.is_none())
         .map(|location| member(location, context));
-    let is_open = context.exports.needs.prevents_isolation
+    let is_open = context.output.exports.needs.prevents_isolation
         || joint.is_some_and(|joint| joint.opened_by.is_some());
     let stack = Stack {
         name: context.stack_name().to_owned(),
-        projects: vec![context.project.clone()],
+        projects: vec![context.project.name.clone()],
         member_setting,
         addresses: if is_open {
             None

@@ -15,7 +15,7 @@ pub(super) fn add_image_volumes(app: &mut App<'_>, context: &mut Context<'_>) {
     let image = context.value(node).ok();
     let known = &context.options.destination.images;
     let config = image.as_ref().and_then(|image| known.get(image));
-    context.images.extend(image);
+    context.output.images.extend(image);
     let Some(config) = config else {
         return context.report.todo(&node.location, "Compose also keeps the data in each VOLUME of an image, but the converter has not read this one. The apply refuses each VOLUME without a volume. `tofu plan` prints the line to add.");
     };

@@ -113,19 +113,21 @@ fn convert_project(options: &Options, neighbours: &Neighbours, cache: &mut Cache
     };
     let (document, _) = load::document(&mut context, cache);
     let blocks = document.map(|document| project::convert(&document, &mut context));
+    let namespace = context.namespace().map(str::to_owned);
     let mut report = context.report;
     let blocks = blocks
         .and_then(|blocks| report.ok(blocks))
         .unwrap_or_default();
     let secrets = context.variables.secrets();
     let variables = context.variables.into_blocks(&mut report);
-    let files = match &context.namespace {
+    let files = match &namespace {
         _ if report.has_errors() => Vec::new(),
         Some(name) => {
             let blocks = Vec::from_iter(variables.into_iter().chain(blocks));
             let mut file = hcl::file(&format!("{name}.tf"), &blocks);
             let out = options.out.as_deref().unwrap_or(Path::new("."));
-            file.text += &output_folder::comments(name, &options.file, out, &context.exports);
+            file.text +=
+                &output_folder::comments(name, &options.file, out, &context.output.exports);
             vec![file]
         }
         None => {
@@ -136,21 +138,22 @@ fn convert_project(options: &Options, neighbours: &Neighbours, cache: &mut Cache
         }
     };
     let copies = context
+        .output
         .copies
         .into_iter()
         .map(|(path, content)| FileCopy { path, content })
         .collect();
     Attempt {
-        name: context.project,
+        name: context.project.name,
         conversion: Conversion {
             files,
             copies,
             updates: Vec::new(),
             secrets,
-            images: context.images,
+            images: context.output.images,
             report,
         },
-        exports: context.exports,
+        exports: context.output.exports,
     }
 }
 

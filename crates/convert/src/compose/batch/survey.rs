@@ -55,10 +55,10 @@ impl Survey {
         };
         let (document, references) = load::document(&mut context, cache);
         survey.references = references;
-        survey.has_chosen_name = context.has_chosen_name;
-        survey.name = context.project.clone();
+        survey.has_chosen_name = context.project.has_chosen_name;
+        survey.name = context.project.name.clone();
         if let Some(name) = naming::of_file(&options.file)
-            .filter(|name| !context.has_chosen_name && *name != survey.name)
+            .filter(|name| !context.project.has_chosen_name && *name != survey.name)
         {
             survey.rename(name);
         }

@@ -42,11 +42,7 @@ impl Context<'_> {
     }
 
     /// Adds the values of the folder's `.env` to a scope, if it has one.
-    pub(in crate::compose) fn define_defaults(
-        &mut self,
-        scope: usize,
-        folder: &Path,
-    ) -> Result<()> {
+    pub(super) fn define_defaults(&mut self, scope: usize, folder: &Path) -> Result<()> {
         let path = folder.join(".env");
         if !path.is_file() {
             return Ok(());
@@ -55,12 +51,7 @@ impl Context<'_> {
     }
 
     /// Adds the values of a file to a scope.
-    pub(in crate::compose) fn define(
-        &mut self,
-        scope: usize,
-        path: &Path,
-        text: &str,
-    ) -> Result<()> {
+    pub(super) fn define(&mut self, scope: usize, path: &Path, text: &str) -> Result<()> {
         let file = Location::of_file(path).with_scope(scope);
         let pairs = dotenv::parse(text, &file, Format::Compose, self)?.into_iter();
         let values = pairs.filter_map(|pair| Some((pair.key, (pair.value?, pair.location))));
@@ -106,8 +97,12 @@ impl Context<'_> {
         location: &Location,
     ) -> Result<Option<Definition>> {
         // People start Compose in the folder of the project, and the converter elsewhere.
-        let folder = (name == "PWD").then(|| identity(self.folder).display().to_string());
-        let of_project = self.name_variable.as_ref().filter(|_| name == PROJECT_NAME);
+        let folder = (name == "PWD").then(|| identity(self.options.folder()).display().to_string());
+        let of_project = self
+            .project
+            .name_variable
+            .as_ref()
+            .filter(|_| name == PROJECT_NAME);
         let of_shell = of_project
             .or(folder.as_ref())
             .or(self.options.environment.get(name))
@@ -125,7 +120,7 @@ impl Context<'_> {
 
     /// A value that has variables of its own stays as it is, because a default in HCL can't refer to variables.
     fn variable(&mut self, name: &str, value: &Text, origin: &Location) -> Text {
-        if name == PROJECT_NAME && self.name_variable.is_some() {
+        if name == PROJECT_NAME && self.project.name_variable.is_some() {
             // Names and aliases have it as text, so no variable may change it elsewhere.
             value.clone()
         } else if value.variables().next().is_none() {

@@ -47,7 +47,7 @@ pub(super) fn read(
 }
 
 fn default_name(key: &str, context: &Context<'_>) -> String {
-    format!("{}_{key}", context.compose_name.to_lowercase())
+    format!("{}_{key}", context.project.compose_name.to_lowercase())
 }
 
 fn read_one(key: &str, node: &Node, context: &mut Context<'_>) -> Result<Network> {
@@ -77,7 +77,10 @@ fn read_one(key: &str, node: &Node, context: &mut Context<'_>) -> Result<Network
                 context.report.warn(&node.location, "Unlike with ipvlan, each app has a MAC address of its own and is on the segment of its member. That needs a wired connection.");
             }
             let segment = Segment::read(node, context)?;
-            context.exports.publish(LAN, &name, &segment.encode());
+            context
+                .output
+                .exports
+                .publish(LAN, &name, &segment.encode());
             Kind::Lan(segment.into())
         }
         _ if external.is_some() => of_others(&name, &node.location, context),
@@ -111,14 +114,14 @@ fn unnamed(name: &str, context: &mut Context<'_>) -> Kind {
     let has_contested = context
         .joint_stack()
         .is_some_and(|joint| !joint.contested.is_empty());
-    if has_contested && context.exports.needs.apps.len() > 1
+    if has_contested && context.output.exports.needs.apps.len() > 1
         || indexes
             .iter()
             .any(|one| !one.users(EXTERNAL, name).is_empty())
     {
         return Kind::Shared;
     }
-    context.exports.publish(UNSHARED, name, "");
+    context.output.exports.publish(UNSHARED, name, "");
     Kind::Local
 }
 
@@ -145,7 +148,7 @@ fn of_others(name: &str, location: &Location, context: &mut Context<'_>) -> Kind
         );
         return Kind::Lan(Box::default());
     }
-    context.exports.publish(EXTERNAL, name, "");
+    context.output.exports.publish(EXTERNAL, name, "");
     if let Some(creator) = all
         .users(UNSHARED, name)
         .first()

@@ -81,6 +81,7 @@ pub(super) fn write_private_aliases<'n>(
             continue;
         }
         context
+            .output
             .exports
             .publish(rank.fact(), &format!("{network}/{text}"), &app.name);
         match holder(network, text, context).filter(|holder| *holder != app.name) {
@@ -145,7 +146,7 @@ pub(super) fn write_aliases(
                     context.report.warn(location, unreachable(app, text));
                 }
             } else if *text != app.name {
-                context.exports.needs.aliases.insert(text.clone());
+                context.output.exports.needs.aliases.insert(text.clone());
                 if context
                     .joint_stack()
                     .is_some_and(|joint| joint.contested.contains(text))
@@ -172,7 +173,7 @@ fn report_contested(app: &App<'_>, name: &str, location: &Location, context: &mu
     let is_kept = lists.any(|list| matches!(&list.value, Expr::List(names) if names.iter().any(|one| one.is_same(&name.into()))));
     if is_kept {
         context.report.ignore(location, format!("Other projects share the stack, so the app has the name {name} only on its private networks."));
-    } else if context.exports.needs.apps.len() == 1 {
+    } else if context.output.exports.needs.apps.len() == 1 {
         context.report.ignore(
             location,
             format!("Other projects share the stack, so the app doesn't get the alias {name}."),

@@ -40,8 +40,13 @@ impl PrivateNetworks {
             .entry(docker_name.to_owned())
             .or_insert_with(|| {
                 let name = free_name(docker_name, &mut self.names, context);
-                context.exports.publish(NETWORK, &name, docker_name);
-                context.exports.needs.private_networks.insert(name.clone());
+                context.output.exports.publish(NETWORK, &name, docker_name);
+                context
+                    .output
+                    .exports
+                    .needs
+                    .private_networks
+                    .insert(name.clone());
                 declare(name, context)
             });
         let mut joined = match app.body.get("private_networks").map(|one| &one.value) {
@@ -55,7 +60,10 @@ impl PrivateNetworks {
             .set("private_networks", Expr::List(joined))
             .origin(location);
         let key = format!("{}/{}", network.name, app.name);
-        context.exports.publish(Rank::App.fact(), &key, &app.name);
+        context
+            .output
+            .exports
+            .publish(Rank::App.fact(), &key, &app.name);
         network.clone()
     }
 }
@@ -94,7 +102,7 @@ fn declare(name: String, context: &mut Context<'_>) -> PrivateNetwork {
         let body = Object::default().with("name", name.as_str());
         let mut block = Block::new("resource", &["homelab_private_network", &label], body);
         block.comments.push("The apps of this network reach each other by name, on any port and from any member.".to_owned());
-        context.exports.file(&format!("network_{label}.tf"), vec![block]);
+        context.output.exports.file(&format!("network_{label}.tf"), vec![block]);
         label
     });
     PrivateNetwork {

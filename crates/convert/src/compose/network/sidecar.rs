@@ -28,11 +28,11 @@ pub(super) fn convert(
     memberships: &[Membership<'_>],
     context: &mut Context<'_>,
 ) -> (BTreeMap<usize, usize>, BTreeSet<usize>) {
-    let directory = Directory::new(apps, memberships, &context.compose_name);
+    let directory = Directory::new(apps, memberships, &context.project.compose_name);
     for (container, position) in &directory.containers {
         let (app, mode) = (&apps[*position], &memberships[*position].mode);
         if !app.is_job() && matches!(mode, Mode::Bridge | Mode::Host(_)) {
-            let containers = &mut context.exports.needs.containers;
+            let containers = &mut context.output.exports.needs.containers;
             containers.insert(container.clone(), app.address());
         }
     }
@@ -73,8 +73,13 @@ fn foreign_owner(
     let owner = context
         .neighbours
         .grouping
-        .network_owner(&context.project, &container);
-    context.exports.needs.foreign_containers.insert(container);
+        .network_owner(&context.project.name, &container);
+    context
+        .output
+        .exports
+        .needs
+        .foreign_containers
+        .insert(container);
     let address = match owner {
         Some(NetworkOwner::App(address)) => Some(address.clone()),
         Some(NetworkOwner::Missing) => {

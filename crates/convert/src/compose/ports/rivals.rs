@@ -13,7 +13,7 @@ const WEB_PORTS: [&str; 2] = ["80/tcp", "443/tcp"];
 
 /// Gives `app` a variable for an address of its own, if `port` is taken.
 pub(super) fn claim(app: &mut App<'_>, port: &str, location: &Location, context: &mut Context<'_>) {
-    context.exports.publish(PORT, port, &app.name);
+    context.output.exports.publish(PORT, port, &app.name);
     let rival = match context.neighbours.before.users(PORT, port).first() {
         Some(other) => format!("The app {}", other.value),
         None if WEB_PORTS.contains(&port)

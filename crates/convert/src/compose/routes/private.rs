@@ -29,7 +29,7 @@ impl Sites {
                 .report
                 .warn(&site.location, taken(&site.name, &other.value));
         }
-        context.exports.publish(SITE, &site.name, &app.name);
+        context.output.exports.publish(SITE, &site.name, &app.name);
         let network = networks.join(app, PROXY, &site.location, context);
         let endpoint = [vec![format!("{}:", app.name).into()], site.port.pieces()].concat();
         let mut route = Object::default()

@@ -40,7 +40,7 @@ pub(in crate::compose) fn has_proxy(context: &Context<'_>) -> bool {
 
 /// Hands the sites in the local of this name to the proxy.
 pub(super) fn serve(local: &str, location: &Location, context: &mut Context<'_>) {
-    context.exports.publish(ROUTES.0, ROUTES.1, local);
+    context.output.exports.publish(ROUTES.0, ROUTES.1, local);
     let neighbours = context.neighbours;
     if neighbours
         .before
@@ -58,6 +58,7 @@ pub(super) fn serve(local: &str, location: &Location, context: &mut Context<'_>)
     let existing = &context.neighbours.existing;
     let locals = locals.chain(existing.has_plain_routes.then_some("routes"));
     context
+        .output
         .exports
         .file("converted_sites.tf", vec![inputs(locals)]);
     context.report.todo(location, format!("Point the host names to the proxy. Each site is open only to the LAN, until you change its `access`, as in `local.{local}`. The converter doesn't see a login in the config files of the old proxy."));
@@ -68,7 +69,7 @@ pub(super) fn serve(local: &str, location: &Location, context: &mut Context<'_>)
             Some(app) => context.report.add_urgent(Severity::Todo, location, format!("Set the variable `proxy_address` to a free IPv4 address of your LAN, because {app} has port 80 or 443 of the member.")),
             None => context.report.todo(location, format!("Check the variable `proxy_address`. {ADDRESS}")),
         }
-        context.exports.file(MODULE_FILE, module(existing));
+        context.output.exports.file(MODULE_FILE, module(existing));
     }
 }
 

@@ -37,7 +37,10 @@ pub(in crate::compose) fn publish_entry_points(services: &Node, context: &mut Co
                 && option.contains("entrypoints")
                 && !list.split(',').all(is_harmless)
             {
-                context.exports.publish(ENTRY_POINT.0, ENTRY_POINT.1, "");
+                context
+                    .output
+                    .exports
+                    .publish(ENTRY_POINT.0, ENTRY_POINT.1, "");
             }
         }
     }

@@ -84,7 +84,7 @@ pub(super) fn settle(
     if let Some(volume) = context
         .neighbours
         .grouping
-        .volume(&context.project, &key)
+        .volume(&context.project.name, &key)
         .filter(|_| kind != MountKind::Fixed)
     {
         if let Some(subpath) = key[volume.root.len()..].strip_prefix('/') {
@@ -105,7 +105,7 @@ pub(super) fn settle(
         }
         mount.shared = Some(volume.clone());
     }
-    context.exports.needs.claims.push(VolumeClaim {
+    context.output.exports.needs.claims.push(VolumeClaim {
         key,
         service: app.service.to_owned(),
         kind,

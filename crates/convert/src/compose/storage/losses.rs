@@ -67,8 +67,14 @@ fn of_unset_variable(one: &Use<'_>, context: &mut Context<'_>) {
     let place = one
         .place
         .replace(&format!("${{{}", context.qualify("")), "${");
-    context.exports.publish(UNSET, &place, one.service);
-    let other = overlapping(&context.neighbours.all, UNSET, &place, &context.project).next();
+    context.output.exports.publish(UNSET, &place, one.service);
+    let other = overlapping(
+        &context.neighbours.all,
+        UNSET,
+        &place,
+        &context.project.name,
+    )
+    .next();
     if let (Some(other), Purpose::Volume { .. }) = (other, &*one.purpose) {
         let message = format!(
             "The service {} no longer shares files with {other}, if the variable has the same value there. To keep them shared, set it and convert again.",
@@ -99,7 +105,11 @@ fn has_same_volume(mount: &Mount, prefix: &str, other: &Other<'_>, context: &Con
 
 /// Names a mount of another project, and says why it has other storage than the source with this key.
 fn explain(other: &Other<'_>, key: &str, context: &Context<'_>) -> String {
-    match context.neighbours.grouping.obstacle(&context.project, key) {
+    match context
+        .neighbours
+        .grouping
+        .obstacle(&context.project.name, key)
+    {
         obstacle if obstacle.is_empty() && other.user.is_earlier => format!(
             "{other}. An earlier run has converted that project. Convert both in one run if you have not applied it yet."
         ),
@@ -133,7 +143,7 @@ fn in_other_project(one: &Use<'_>, context: &Context<'_>) -> Option<String> {
     };
     apart
         .iter()
-        .flat_map(|(index, kind)| overlapping(index, kind, &one.place, &context.project))
+        .flat_map(|(index, kind)| overlapping(index, kind, &one.place, &context.project.name))
         .filter(|other| !has_same_volume(one.mount, FOLDER, other, context))
         .find(|other| !(one.purpose.is_copy() && one.mount.is_read_only && other.is_read_only()))
         .map(|other| explain(&other, &format!("{FOLDER}{}", one.place), context))
@@ -153,13 +163,13 @@ pub(super) fn of_volume(service: &str, mount: &Mount, context: &mut Context<'_>)
         return;
     };
     let name = &volume.name;
-    context.exports.publish(VOLUME, name, service);
+    context.output.exports.publish(VOLUME, name, service);
     if !matches!(mount.source, Source::Named(_)) {
         return;
     }
     let other = [&context.neighbours.all, &context.neighbours.failed]
         .into_iter()
-        .flat_map(|index| overlapping(index, VOLUME, name, &context.project))
+        .flat_map(|index| overlapping(index, VOLUME, name, &context.project.name))
         .find(|other| !has_same_volume(mount, NAMED, other, context))
         .map(|other| explain(&other, &format!("{NAMED}{name}"), context));
     let message = match other {

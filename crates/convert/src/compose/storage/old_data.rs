@@ -21,7 +21,7 @@ pub(super) fn report(
             || shared
                 .filled_by
                 .as_ref()
-                .is_some_and(|project| *project != context.project)
+                .is_some_and(|project| *project != context.project.name)
             || mount.subpath.is_some() && matches!(mount.source, Source::Path(_))
     });
     let (location, target) = (&mount.location, &mount.target);
@@ -78,8 +78,8 @@ fn source(mount: &Mount, context: &Context<'_>) -> Option<String> {
             // The converter may have renamed the project.
             if mount.volume.as_ref()?.has_default_name {
                 name.replace_range(
-                    ..context.compose_name.len(),
-                    context.name_variable.as_ref()?,
+                    ..context.project.compose_name.len(),
+                    context.project.name_variable.as_ref()?,
                 );
             }
             let subpath = mount.subpath.as_deref().unwrap_or_default();

@@ -84,7 +84,7 @@ fn docker_volume(key: &str, volume: &Node, context: &mut Context<'_>) -> Result<
     let name = match name.map(|node| context.text(node)).transpose()? {
         Some(name) => context.variables.describe_unknown(&name),
         None if is_external => key.to_owned(),
-        None => format!("{}_{key}", context.compose_name),
+        None => format!("{}_{key}", context.project.compose_name),
     };
     Ok(DockerVolume {
         name,

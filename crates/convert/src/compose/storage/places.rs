@@ -68,7 +68,7 @@ pub(super) fn groups<'m>(
 pub(super) fn place(source: &Text, context: &Context<'_>) -> String {
     let written = context.variables.describe_unknown(&clean_path(source));
     let local = match source.as_str().chars().next() {
-        Some('.') => Some(context.folder.join(&written)),
+        Some('.') => Some(context.options.folder().join(&written)),
         Some('~') => local_path(source, context),
         _ => None,
     };

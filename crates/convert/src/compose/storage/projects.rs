@@ -10,7 +10,11 @@ pub(super) fn publish(one: &Use<'_>, context: &mut Context<'_>) {
         return;
     }
     if one.source.as_str().starts_with('.') {
-        context.exports.relative_places.insert(one.place.clone());
+        context
+            .output
+            .exports
+            .relative_places
+            .insert(one.place.clone());
     }
     let kind = if one.purpose.is_on_member() {
         KEPT
@@ -23,6 +27,7 @@ pub(super) fn publish(one: &Use<'_>, context: &mut Context<'_>) {
         ""
     };
     context
+        .output
         .exports
         .publish(kind, &one.place, &format!("{}{mode}", one.service));
 }

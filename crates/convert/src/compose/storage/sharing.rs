@@ -23,7 +23,7 @@ pub(super) fn keep(group: &mut Group<'_>, context: &mut Context<'_>) {
 /// Says which other project needs the group on the member.
 fn with_other_project(group: &Group<'_>, context: &Context<'_>) -> Option<String> {
     let (all, failed) = (&context.neighbours.all, &context.neighbours.failed);
-    let others = |index, kind| overlapping(index, kind, &group.root, &context.project);
+    let others = |index, kind| overlapping(index, kind, &group.root, &context.project.name);
     // A project with errors may follow later. But one that mounts a parent is often a tool for Docker, which never will.
     let later = others(failed, KEPT)
         .chain(others(failed, REPLACED))
@@ -64,7 +64,7 @@ fn keep_on_member(one: &mut Use<'_>, reason: &str, context: &mut Context<'_>) {
         let obstacle = context
             .neighbours
             .grouping
-            .obstacle(&context.project, &format!("{FOLDER}{}", one.place));
+            .obstacle(&context.project.name, &format!("{FOLDER}{}", one.place));
         let severity = if obstacle.is_empty() {
             Severity::Guess
         } else {

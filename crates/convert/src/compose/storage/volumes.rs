@@ -98,7 +98,7 @@ impl Volumes {
                     ""
                 };
                 let fact = format!("{}/{shared}", context.stack_name());
-                context.exports.publish(STACK_VOLUME, &fact, source);
+                context.output.exports.publish(STACK_VOLUME, &fact, source);
                 self.of_stack.push(shared.clone());
                 self.stack_names.insert(key.to_owned(), shared);
             }

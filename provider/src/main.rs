@@ -5,6 +5,7 @@
 
 mod activity;
 mod connection;
+mod planned;
 mod provider;
 mod session;
 

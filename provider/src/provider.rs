@@ -183,7 +183,7 @@ impl Provider for Homelab {
                 Arc::new(RecordResource::<DeviceApp>::new(Arc::clone(&self.nats))),
             ),
         ];
-        let guard = |(name, one)| (name, strict::settings::guard(&self.session, name, one));
+        let guard = |(name, one)| (name, resources::guard::guard(&self.session, name, one));
         all.into_iter().map(guard).collect()
     }
 

@@ -2,18 +2,24 @@
 //! already shown. The client connects on first use, so a configuration with only offline resources needs no Incus.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use incus::{Fingerprint, KnownCluster};
 use reconcile::cluster::Cluster;
 use reconcile::error::Error;
 use reconcile::member::{self, MembersSnapshot};
+use reconcile::observe::available::AvailableResources;
 use reconcile::observe::snapshot::{self, Snapshot};
 use tfplugin::Diagnostic;
+use tokio::sync::OnceCell;
 
 use crate::diagnose::{self, UnresponsiveReason};
 use crate::image_cache::ImageCache;
-use crate::resources::warnings::first_plan::FirstPlan;
+use crate::planned::networks::PlannedNetworks;
+use crate::planned::stacks::PlannedStacks;
+use crate::planned::{PlannedMembers, UnitsInState};
+use crate::strict::Strict;
 
 #[derive(Default)]
 pub(crate) struct Session {
@@ -25,12 +31,31 @@ pub(crate) struct Session {
     /// Cluster data that is read once and shared by the plan-time checks of all new apps.
     pub(crate) first_plan: FirstPlan,
     /// The stacks that this process has planned so far, and their apps.
-    pub(crate) stacks: crate::resources::PlannedStacks,
-    pub(crate) networks: crate::resources::PlannedNetworks,
-    pub(crate) planned_members: crate::resources::PlannedMembers,
-    pub(crate) in_state: crate::resources::warnings::creates::UnitsInState,
-    pub(crate) strict: crate::strict::Strict,
+    pub(crate) stacks: PlannedStacks,
+    pub(crate) networks: PlannedNetworks,
+    pub(crate) planned_members: PlannedMembers,
+    pub(crate) in_state: UnitsInState,
+    pub(crate) strict: Strict,
     told: Mutex<BTreeSet<String>>,
+}
+
+/// State shared by the checks of all new apps in one provider process.
+#[derive(Default)]
+pub(crate) struct FirstPlan {
+    pub(crate) available: OnceCell<Result<AvailableResources, String>>,
+    has_ended: AtomicBool,
+}
+
+impl FirstPlan {
+    /// Whether the plan has ended and the apply has begun.
+    pub(crate) fn has_ended(&self) -> bool {
+        self.has_ended.load(Ordering::Relaxed)
+    }
+
+    /// Turns off the checks of new apps. OpenTofu plans again during the apply, when the cache `available` is stale.
+    pub(crate) fn end(&self) {
+        self.has_ended.store(true, Ordering::Relaxed);
+    }
 }
 
 /// The reason why no cluster client is available.

@@ -4,8 +4,6 @@
 //! from any other, so an error there would block the destroy of every app.
 
 pub(crate) mod consent;
-mod replacement;
-pub(crate) mod settings;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -78,7 +76,7 @@ impl Strict {
     }
 
     /// Returns a refusal for each unknown setting of this resource, also without strict mode.
-    fn check_settings(&self, type_name: &str, config: &Value) -> Diagnostics {
+    pub(crate) fn check_settings(&self, type_name: &str, config: &Value) -> Diagnostics {
         let all = self.spelling.get();
         let typos = all.map(|all| all.diagnostics(type_name, config));
         let refuse = |typo| Rule::UnknownSetting.refuse(typo, "Correct that line.");

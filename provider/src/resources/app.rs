@@ -32,7 +32,7 @@ use super::deposed::Deposed;
 use super::unfinished::Unfinished;
 use super::warnings::{
     agent, creates, data_checks, first_plan, first_stop, guest, image_home, interruptions,
-    networking, peers, plan_checks, protection, reachability, refusals, service, standby,
+    networking, peers, plan_checks, protection, reachability, refusals, service, stack, standby,
 };
 use crate::resources::private_state::cluster_in_fields;
 use crate::session::{NoCluster, Session};
@@ -145,7 +145,7 @@ impl Resource for App {
             .reachability
             .check_plan(&self.session, &self.planned, config, prior);
         let of_change = plan_checks::check(&self.session, spec.as_ref(), config, prior);
-        let of_stack = self.session.stacks.check_in_cluster(&self.session, config);
+        let of_stack = stack::check(&self.session, config);
         let of_data = protection::check_app_plan(
             &self.session,
             spec.as_ref(),
@@ -315,8 +315,11 @@ impl App {
             .extend(self.session.stacks.add_app(plan.config));
         plan.diagnostics
             .extend(self.session.stacks.check_replacement(plan.prior));
-        plan.diagnostics
-            .extend(self.session.networks.add_app(plan.config));
+        plan.diagnostics.extend(
+            self.session
+                .networks
+                .add_app(plan.config, model::declared(plan.config).peer()),
+        );
     }
 
     async fn check_and_create(&self, mut request: CreateRequest, call: &Call) -> Applied {

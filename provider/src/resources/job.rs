@@ -18,7 +18,7 @@ use tfplugin::{
     Plan, ReadRequest, ReadState, Resource, Schema, Severity, UpdateRequest, Value,
 };
 
-use super::warnings::{image_home, networking, standby};
+use super::warnings::{image_home, networking, stack, standby};
 use crate::diagnose;
 use crate::session::{NoCluster, Session};
 use model::{Private, name_of};
@@ -111,12 +111,7 @@ impl Resource for Job {
 
     async fn check_plan(&self, config: &Value, prior: &Value, _call: &Call) -> Diagnostics {
         let mut found = networking::check_plan(&self.session, config, prior).await;
-        found.extend(
-            self.session
-                .stacks
-                .check_in_cluster(&self.session, config)
-                .await,
-        );
+        found.extend(stack::check(&self.session, config).await);
         let spec = model::declared(&model::with_defaults(config, prior))
             .spec()
             .ok();

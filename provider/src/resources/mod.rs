@@ -4,6 +4,7 @@ mod app;
 mod cluster_member;
 mod deposed;
 mod devices;
+pub(crate) mod guard;
 mod instance;
 mod job;
 mod network;
@@ -15,7 +16,7 @@ mod share;
 mod stack;
 mod trust;
 mod unfinished;
-pub(crate) mod warnings;
+mod warnings;
 
 pub(crate) use app::App;
 pub(crate) use cluster_member::ClusterMember;
@@ -25,11 +26,9 @@ pub(crate) use job::Job;
 pub(crate) use network::Network;
 pub(crate) use private_network::PrivateNetwork;
 pub(crate) use seed::{Outputs, Seed};
-pub(crate) use stack::{PlannedStacks, Stack};
+pub(crate) use stack::Stack;
 pub(crate) use trust::Trust;
 pub(crate) use warnings::members::MemberPlanTracker;
-pub(crate) use warnings::networking::PlannedNetworks;
-pub(crate) use warnings::protection::PlannedMembers;
 
 #[cfg(test)]
 mod tests {

@@ -3,7 +3,6 @@
 mod change;
 mod model;
 mod plan;
-mod planned;
 mod schema;
 
 use std::sync::Arc;
@@ -29,7 +28,6 @@ use super::warnings::{self, creates, interruptions, lost_volumes, protection, st
 use crate::session::{NoCluster, Session};
 use crate::{diagnose, strict};
 use model::{Private, RefreshedStack, name_of};
-pub(crate) use planned::PlannedStacks;
 
 pub(crate) struct Stack {
     session: Arc<Session>,
@@ -103,7 +101,9 @@ impl Resource for Stack {
     fn plan(&self, plan: &mut Plan<'_>) {
         let unit = Unit::Stack(name_of(plan.config).to_owned());
         let is_replaced = plan.is_create() && self.session.in_state.has(&unit);
-        self.session.stacks.add_stack(plan.config, is_replaced);
+        self.session
+            .stacks
+            .add_stack(model::declared(plan.config), is_replaced);
         self.deposed.record(plan);
         self.session.in_state.add(Unit::Stack, plan.prior);
         plan::plan(plan);

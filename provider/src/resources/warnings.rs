@@ -4,9 +4,9 @@
 //! What follows from its configuration and its private state alone is in its `plan`.
 
 pub(super) mod agent;
-pub(crate) mod creates;
+pub(super) mod creates;
 pub(super) mod data_checks;
-pub(crate) mod first_plan;
+pub(super) mod first_plan;
 pub(super) mod first_stop;
 pub(super) mod guest;
 pub(super) mod image_home;
@@ -19,8 +19,9 @@ pub(super) mod plan_checks;
 pub(super) mod protection;
 pub(super) mod reachability;
 pub(super) mod refusals;
-pub(crate) mod secret_check;
+pub(super) mod secret_check;
 pub(super) mod service;
+pub(super) mod stack;
 pub(super) mod standby;
 
 use core::time::Duration;

@@ -1,7 +1,5 @@
 //! Tests when strict mode is on, and the lines that its errors print.
 
-use tfplugin::Provider as _;
-
 use super::*;
 use crate::provider::Homelab;
 
@@ -36,24 +34,6 @@ fn a_plan_announces_a_refusal_once_and_keeps_its_own_errors() {
             Diagnostic::warning("a").detail(format!("cure\n\n{WAITS}"))
         ]
     );
-}
-
-#[test]
-fn each_marker_is_a_computed_attribute() {
-    let resources = Homelab::default().resources();
-    for (type_name, marker) in settings::MARKERS {
-        let (_, resource) = resources
-            .iter()
-            .find(|(name, _)| *name == type_name)
-            .expect("a resource");
-        let attributes = resource.schema().attributes;
-        assert!(
-            attributes
-                .iter()
-                .any(|one| one.name == marker && one.computed && !one.optional),
-            "{type_name}"
-        );
-    }
 }
 
 #[test]

@@ -1,34 +1,10 @@
 //! Warns in a plan about the create of an app or a stack that the fleet has already.
 
-use std::collections::BTreeSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
 use domain_fleet::unit::Unit;
 use tfplugin::{Diagnostic, Value};
 
 use super::look;
 use crate::session::Session;
-
-/// The apps and stacks of the state, as far as this process has seen them. OpenTofu plans a replacement like a new
-/// resource, but has shown the old one before.
-#[derive(Default)]
-pub(crate) struct UnitsInState(Mutex<BTreeSet<Unit>>);
-
-impl UnitsInState {
-    /// `kind` is the variant of [`Unit`] for the resource.
-    pub(crate) fn add(&self, kind: fn(String) -> Unit, state: &Value) {
-        let name = state.attr("name").as_str();
-        self.units().extend(name.map(str::to_owned).map(kind));
-    }
-
-    pub(crate) fn has(&self, unit: &Unit) -> bool {
-        self.units().contains(unit)
-    }
-
-    fn units(&self) -> MutexGuard<'_, BTreeSet<Unit>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
 
 pub(crate) async fn check(
     session: &Session,

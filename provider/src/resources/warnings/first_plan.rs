@@ -5,7 +5,6 @@
 
 mod settings;
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use domain_spec::app::{AppSpec, agent};
@@ -14,7 +13,6 @@ use reconcile::cluster::Cluster;
 use reconcile::error::{Error, ImageError};
 use reconcile::observe::available::AvailableResources;
 use tfplugin::{Diagnostic, Diagnostics, Severity};
-use tokio::sync::OnceCell;
 use tokio::time::timeout;
 
 use crate::diagnose;
@@ -23,25 +21,6 @@ use crate::session::{NoCluster, Session};
 
 /// The timeout for reading the cluster. It is long enough to skip two unresponsive endpoints.
 const TIME_LIMIT: Duration = Duration::from_secs(15);
-
-/// State shared by the checks of all new apps in one provider process.
-#[derive(Default)]
-pub(crate) struct FirstPlan {
-    available: OnceCell<Result<AvailableResources, String>>,
-    has_ended: AtomicBool,
-}
-
-impl FirstPlan {
-    /// Whether the plan has ended and the apply has begun.
-    pub(crate) fn has_ended(&self) -> bool {
-        self.has_ended.load(Ordering::Relaxed)
-    }
-
-    /// Turns off the checks of new apps. OpenTofu plans again during the apply, when the cache `available` is stale.
-    pub(crate) fn end(&self) {
-        self.has_ended.store(true, Ordering::Relaxed);
-    }
-}
 
 /// Returns the warnings for a new app. `spec` is `None` if the app has unknown values; then only the connection is
 /// checked.

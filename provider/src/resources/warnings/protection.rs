@@ -1,32 +1,16 @@
 //! Checks the snapshots, the standby and the backup of an app or a stack against the cluster.
 
-use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
-
 use domain_fleet::unit::Unit;
 use domain_protection::{admit, advice};
 use domain_spec::app::{AppSpec, Volume};
 use domain_spec::protection::Protection;
 use reconcile::app::preflight;
-use tfplugin::{Diagnostics, Value};
+use tfplugin::Diagnostics;
 use tokio::time::timeout;
 
 use super::TIME_LIMIT;
 use crate::diagnose;
 use crate::session::Session;
-
-/// The names of the `homelab_cluster_member` resources that this process has planned. They count as members.
-#[derive(Default)]
-pub(crate) struct PlannedMembers(Mutex<BTreeSet<String>>);
-
-impl PlannedMembers {
-    pub(crate) fn add(&self, config: &Value) {
-        self.0
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .extend(config.attr("name").as_str().map(str::to_owned));
-    }
-}
 
 /// Checks a new or changed protection against the cluster. `pools` has the declared pool of each volume.
 pub(crate) async fn check_plan(
@@ -44,12 +28,7 @@ pub(crate) async fn check_plan(
             session.look(&cluster).await.ok()?,
             preflight::known_facts(&cluster).await.ok()?,
         );
-        let mut members = session
-            .planned_members
-            .0
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone();
+        let mut members = session.planned_members.names().clone();
         members.extend(
             look.listing
                 .members

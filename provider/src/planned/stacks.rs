@@ -1,22 +1,16 @@
 //! Checks each app against its stack and the stack's other apps during the plan. OpenTofu plans
 //! a stack before the apps that refer to it. Of two conflicting apps, the one planned later reports the conflict.
 
-use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use domain_spec::app::AppType;
 use domain_spec::stack::StackSpec;
-use domain_workloads::stack::apps::{self, StackApp};
+use domain_spec::stack::declared::Declared;
+use domain_workloads::stack::apps::StackApp;
 use tfplugin::{Diagnostic, Diagnostics, Value};
-use tokio::time::timeout;
 
-use super::model::declared;
 use crate::diagnose;
-use crate::session::Session;
-
-/// How long a plan waits to read an app's stack from Incus. On a timeout, the checks against it wait for the apply.
-const READ_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The stacks and their apps that this process has planned.
 #[derive(Default)]
@@ -34,8 +28,7 @@ struct Configuration {
 }
 
 impl PlannedStacks {
-    pub(super) fn add_stack(&self, config: &Value, is_replaced: bool) {
-        let mut declared = declared(config);
+    pub(crate) fn add_stack(&self, mut declared: Declared, is_replaced: bool) {
         // Apps only need the stack's volumes, so drop `member`. An unknown `member` would make `spec()` fail.
         declared.member = domain_spec::value::given::Given::Absent;
         if let Some(name) = declared.name.known() {
@@ -93,28 +86,6 @@ impl PlannedStacks {
         diagnose::issues(&issues)
     }
 
-    /// Checks an app against the stack in the cluster, if this configuration doesn't declare that stack.
-    pub(crate) async fn check_in_cluster(&self, session: &Session, config: &Value) -> Diagnostics {
-        let check = async {
-            let part = part(config).filter(|part| !self.lock().stacks.contains_key(&part.stack))?;
-            let cluster = session
-                .cluster()
-                .ok()
-                .filter(|_| !session.first_plan.has_ended())?;
-            let look = timeout(READ_TIMEOUT, session.look(&cluster))
-                .await
-                .ok()?
-                .ok()?;
-            Some(
-                match apps::find(&look.fleet, &part.stack, &cluster.project) {
-                    Ok(stack) => part.check(Some(stack), &[]),
-                    Err(issue) => vec![issue],
-                },
-            )
-        };
-        diagnose::issues(&check.await.unwrap_or_default())
-    }
-
     pub(crate) fn declared_member(&self, stack: &str) -> Option<String> {
         self.lock().stacks.get(stack)?.as_ref()?.member.clone()
     }
@@ -125,7 +96,7 @@ impl PlannedStacks {
 }
 
 /// Reads the stack-related settings of a `homelab_app`. Returns `None` if its name or stack is unset or unknown.
-fn part(config: &Value) -> Option<StackApp> {
+pub(crate) fn part(config: &Value) -> Option<StackApp> {
     let text = |value: &Value| value.as_str().map(str::to_owned);
     let volumes = config.attr("volumes").as_map().into_iter().flatten();
     let mounts = volumes.filter_map(|(key, volume)| {

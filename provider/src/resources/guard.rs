@@ -1,6 +1,8 @@
 //! Refuses to create or update a resource that has a setting which the apply would ignore: an unknown one, or a
 //! changed secret without a new version.
 
+mod replacement;
+
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -11,15 +13,15 @@ use tfplugin::{
     UpdateRequest, Value,
 };
 
-use super::{Rule, announce, refused, replacement};
-use crate::resources::warnings::secret_check;
+use super::warnings::secret_check;
 use crate::session::Session;
+use crate::strict::{Rule, announce, refused};
 
 /// The guarded resources, each with a computed attribute that others rarely use.
 ///
 /// OpenTofu drops an unknown setting and stores no secret, so neither is a change, and no apply would see it. The plan
 /// therefore makes that attribute unknown.
-pub(super) const MARKERS: [(&str, &str); 8] = [
+const MARKERS: [(&str, &str); 8] = [
     ("homelab_app", "last_error"),
     ("homelab_cluster_member", "join_state"),
     ("homelab_instance", "clusterable"),
@@ -198,5 +200,31 @@ impl Resource for Guarded {
 
     fn move_state(&self, request: MoveRequest) -> Option<Result<Moved, Diagnostic>> {
         self.inner.move_state(request)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tfplugin::Provider as _;
+
+    use super::*;
+    use crate::provider::Homelab;
+
+    #[test]
+    fn each_marker_is_a_computed_attribute() {
+        let resources = Homelab::default().resources();
+        for (type_name, marker) in MARKERS {
+            let (_, resource) = resources
+                .iter()
+                .find(|(name, _)| *name == type_name)
+                .expect("a resource");
+            let attributes = resource.schema().attributes;
+            assert!(
+                attributes
+                    .iter()
+                    .any(|one| one.name == marker && one.computed && !one.optional),
+                "{type_name}"
+            );
+        }
     }
 }

@@ -21,6 +21,7 @@ use tfplugin::{
 };
 use tokio::time::timeout;
 
+use super::warnings::TIME_LIMIT;
 use crate::given::from_declaration;
 use crate::session::{NoCluster, Session};
 use crate::{diagnose, owner};
@@ -28,9 +29,6 @@ use state::{Private, name_of};
 
 /// The timeout for a create, update or destroy if `timeouts` doesn't set one.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10 * 60);
-
-/// On a timeout, the checks of a plan wait for the apply.
-const READ_TIMEOUT: Duration = Duration::from_secs(15);
 
 pub(crate) struct PrivateNetwork {
     session: Arc<Session>,
@@ -149,7 +147,7 @@ impl Resource for PrivateNetwork {
             }
             Some(found)
         };
-        timeout(READ_TIMEOUT, Box::pin(check))
+        timeout(TIME_LIMIT, Box::pin(check))
             .await
             .ok()
             .flatten()

@@ -33,7 +33,7 @@ use tokio::time::timeout;
 
 use crate::session::Session;
 
-/// After this time the checks are left to the apply.
+/// A plan skips a check that takes longer. The apply checks again.
 pub(super) const TIME_LIMIT: Duration = Duration::from_secs(15);
 
 /// Returns the cluster as the refresh has read it.

@@ -10,8 +10,7 @@ use tokio::time::timeout;
 use super::model::declared;
 use super::private::Private;
 use crate::image_cache::{LookupResult, is_missing};
-use crate::resources::warnings;
-use crate::resources::warnings::plan_checks::TIME_LIMIT;
+use crate::resources::warnings::{self, TIME_LIMIT};
 use crate::session::Session;
 
 pub(super) async fn complete(

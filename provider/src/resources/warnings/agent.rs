@@ -1,7 +1,5 @@
 //! Checks, during an app's refresh, whether the agent is managing the app. Says what a destroy of the agents ends.
 
-use core::time::Duration;
-
 use domain_automation::agent::duties::ended_by_destroy;
 use domain_automation::agent::stops::autorestart_key;
 use domain_fleet::store::{AppRecord, Progress};
@@ -13,11 +11,9 @@ use reconcile::store;
 use tfplugin::{Diagnostic, Diagnostics, Value};
 use tokio::time::timeout;
 
+use super::TIME_LIMIT;
 use crate::diagnose;
 use crate::session::Session;
-
-/// The plan goes on without the warning after this time.
-const TIME_LIMIT: Duration = Duration::from_secs(15);
 
 /// Names each address, copy and schedule that ends, if `prior` is the agent app.
 pub(crate) async fn check_destroy(session: &Session, prior: &Value) -> Option<Diagnostic> {

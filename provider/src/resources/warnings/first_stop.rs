@@ -1,15 +1,12 @@
 //! Warns if `homelabctl stop --new` has probably missed a new app, which would then start without its data.
 
-use core::time::Duration;
-
 use domain_fleet::unit::Unit;
 use tfplugin::{Diagnostic, Value};
 use tokio::time::timeout;
 
+use super::TIME_LIMIT;
 use crate::session::Session;
 use crate::spelling::closest;
-
-const READ_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// `config` declares an app that doesn't exist yet.
 pub(crate) async fn check(session: &Session, config: &Value) -> Option<Diagnostic> {
@@ -22,7 +19,7 @@ pub(crate) async fn check(session: &Session, config: &Value) -> Option<Diagnosti
         own.push(Unit::Stack(config.attr("stack").as_str()?.to_owned()));
     }
     let cluster = session.cluster().ok()?;
-    let snapshot = timeout(READ_TIMEOUT, Box::pin(session.look(&cluster)))
+    let snapshot = timeout(TIME_LIMIT, Box::pin(session.look(&cluster)))
         .await
         .ok()?
         .ok()?;

@@ -1,7 +1,5 @@
 //! Checks the networks of apps and jobs against the cluster.
 
-use core::time::Duration;
-
 use domain_fleet::unit::Unit;
 use domain_spec::app::networking::Peer;
 use domain_workloads::networking::check::{self};
@@ -10,12 +8,10 @@ use reconcile::app::preflight;
 use tfplugin::{Diagnostics, Value};
 use tokio::time::timeout;
 
+use super::TIME_LIMIT;
 use crate::diagnose;
 use crate::resources::app::model::declared;
 use crate::session::Session;
-
-/// On a timeout, the checks against the cluster wait for the apply.
-const READ_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Checks a new or changed app or job against the cluster.
 pub(crate) async fn check_plan(session: &Session, config: &Value, prior: &Value) -> Diagnostics {
@@ -27,7 +23,7 @@ pub(crate) async fn check_plan(session: &Session, config: &Value, prior: &Value)
     };
     let before = declared(prior).peer().unwrap_or_default();
     let found = timeout(
-        READ_TIMEOUT,
+        TIME_LIMIT,
         Box::pin(in_cluster(session, config, &app, &before)),
     )
     .await;

@@ -1,7 +1,5 @@
 //! Plan checks that query the server or the image's registry. They only run for an app that changes.
 
-use core::time::Duration;
-
 use domain_fleet::volume_copy::StoredVolume;
 use domain_spec::app::noun::Noun;
 use domain_spec::app::{AppSpec, Kind, key};
@@ -16,16 +14,13 @@ use tfplugin::{Diagnostic, Diagnostics, Value};
 use tokio::time::timeout;
 
 use super::first_plan::unavailable_image;
-use super::image_home;
+use super::{TIME_LIMIT, image_home};
 use crate::diagnose;
 use crate::image_cache::LookupResult;
 use crate::resources::app::disk_image;
 use crate::resources::app::model::declared;
 use crate::session::Session;
 use crate::strict::{self, consent};
-
-/// The timeout of each plan check. A check that times out is skipped, because the apply checks the server again.
-pub(crate) const TIME_LIMIT: Duration = Duration::from_secs(15);
 
 /// A followed tag brings a new image without a new declaration.
 fn follows(spec: &AppSpec) -> bool {

@@ -17,12 +17,10 @@ use tfplugin::{Applied, Call, Diagnostic, Diagnostics, Value};
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::TIME_LIMIT;
 use crate::diagnose;
 use crate::resources::app::planned::PlannedApps;
 use crate::session::Session;
-
-/// The timeout for reading the cluster. On a timeout, there is no warning.
-const READ_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How long an apply waits for an agent to announce a new address. The same apply may still be creating the agent.
 const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -61,7 +59,7 @@ impl Reachability {
         // A client is planned after its server, so only a server needs the published apps.
         let mut published = Vec::new();
         if !config.attr("service").is_null()
-            && let Ok(Ok(snapshot)) = timeout(READ_TIMEOUT, Box::pin(session.look(&cluster))).await
+            && let Ok(Ok(snapshot)) = timeout(TIME_LIMIT, Box::pin(session.look(&cluster))).await
         {
             published = neighbours(&snapshot);
         }
@@ -70,7 +68,7 @@ impl Reachability {
             return Diagnostics::new();
         }
         let read = || async {
-            timeout(READ_TIMEOUT, without_netfilter(&cluster))
+            timeout(TIME_LIMIT, without_netfilter(&cluster))
                 .await
                 .ok()?
         };
@@ -78,7 +76,7 @@ impl Reachability {
             return Diagnostics::new();
         };
         if let Some(neighbour) = other.take()
-            && let Ok(Ok(snapshot)) = timeout(READ_TIMEOUT, Box::pin(session.look(&cluster))).await
+            && let Ok(Ok(snapshot)) = timeout(TIME_LIMIT, Box::pin(session.look(&cluster))).await
             && lacks_hairpin(&cluster, &snapshot, [name, &neighbour]).await
         {
             other = Some(neighbour);
@@ -144,7 +142,7 @@ impl Reachability {
 
 async fn read(cluster: &Cluster) -> Option<Snapshot> {
     let read = async { read_basic(cluster).await?.with_forwards(cluster).await };
-    timeout(READ_TIMEOUT, Box::pin(read)).await.ok()?.ok()
+    timeout(TIME_LIMIT, Box::pin(read)).await.ok()?.ok()
 }
 
 fn neighbours(snapshot: &Snapshot) -> Vec<Neighbour> {
@@ -182,7 +180,7 @@ async fn blocked_neighbour(
     if !lacks_hairpin(cluster, snapshot, [app, &other.name]).await {
         return None;
     }
-    let cause = timeout(READ_TIMEOUT, without_netfilter(cluster))
+    let cause = timeout(TIME_LIMIT, without_netfilter(cluster))
         .await
         .ok()??;
     session

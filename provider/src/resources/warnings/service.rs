@@ -1,6 +1,5 @@
 //! Checks an app's `service` for conflicts during the plan.
 
-use core::time::Duration;
 use std::collections::BTreeMap;
 
 use domain_fleet::observation::network::Network;
@@ -12,13 +11,11 @@ use tfplugin::{Diagnostics, Value};
 use tokio::sync::{Mutex, OnceCell};
 use tokio::time::timeout;
 
+use super::TIME_LIMIT;
 use crate::diagnose;
 use crate::resources::app::model::declared;
 use crate::resources::app::planned::PlannedApps;
 use crate::session::Session;
-
-/// The timeout for reading the cluster. On a timeout, the plan skips the conflict check and leaves it to the apply.
-const READ_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// State shared by the service checks of one plan.
 #[derive(Default)]
@@ -86,7 +83,7 @@ impl ServiceCheck {
     ) -> Option<Vec<Issue>> {
         let cluster = session.cluster().ok()?;
         let read = || async {
-            timeout(READ_TIMEOUT, Box::pin(Survey::read(&cluster)))
+            timeout(TIME_LIMIT, Box::pin(Survey::read(&cluster)))
                 .await
                 .ok()?
                 .ok()
@@ -102,8 +99,6 @@ impl ServiceCheck {
         if takes_over {
             return None;
         }
-        timeout(READ_TIMEOUT, survey.check(&cluster, spec))
-            .await
-            .ok()
+        timeout(TIME_LIMIT, survey.check(&cluster, spec)).await.ok()
     }
 }

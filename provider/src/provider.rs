@@ -14,14 +14,14 @@ use tfplugin::{
 use crate::connection::{Connection, nats_block, registries};
 use crate::data_sources::{AgentsSource, ClusterSource, RecoverySource};
 use crate::ephemeral::{JoinToken, Keypair};
-use crate::functions;
+use crate::resources::guard::guard;
 use crate::resources::{
     App, ClusterMember, Device, DeviceApp, Instance, Job, MemberPlanTracker, NatsServer, Network,
     Outputs, PrivateNetwork, RecordResource, Seed, Stack,
 };
 use crate::session::{NoCluster, Session};
 use crate::spelling::Spelling;
-use crate::strict;
+use crate::{functions, strict};
 
 #[derive(Default)]
 pub(crate) struct Homelab {
@@ -183,7 +183,7 @@ impl Provider for Homelab {
                 Arc::new(RecordResource::<DeviceApp>::new(Arc::clone(&self.nats))),
             ),
         ];
-        let guard = |(name, one)| (name, resources::guard::guard(&self.session, name, one));
+        let guard = |(name, one)| (name, guard(&self.session, name, one));
         all.into_iter().map(guard).collect()
     }
 

@@ -99,7 +99,6 @@ pub(super) fn app(run: Conformance) -> Conformance {
         "node_secrets_wo",
         "node_secrets_wo_version",
         "alloy",
-        "params",
         "primary",
         "socket",
         "joiner_key_wo",

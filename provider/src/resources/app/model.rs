@@ -68,7 +68,6 @@ pub(in crate::resources) fn declared(object: &Value) -> Declared {
         }),
         node_secrets_version: whole(object.attr("node_secrets_wo_version")),
         multiline_secrets: multiline_secrets(object),
-        params: given(object.attr("params"), texts),
         alloy: given(object.attr("alloy"), |alloy| DeclaredAlloy {
             destinations: given(alloy.attr("destinations"), |destinations| {
                 read_map(destinations, destination)

@@ -92,7 +92,6 @@ fn plan_create(plan: &mut Plan<'_>, spec: Option<&AppSpec>) {
         },
     };
     plan.private = noted.write();
-    plan.set("executor", "provider");
     let Some(spec) = spec else { return };
     plan.set("update_strategy", spec.update_strategy());
     // A per-node app has steps for each machine, but no refresh has listed the machines yet.
@@ -266,12 +265,9 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>, is_isolated: Option<b
     }
 }
 
-/// Sets `executor` and `update_strategy` if they are null, as they are after importing existing Incus instances.
+/// Sets `update_strategy` if it is null, as it is after importing existing Incus instances.
 /// The strategy of a collector is always set, because it changes with `service`.
 fn fill_after_import(plan: &mut Plan<'_>, spec: Option<&AppSpec>) {
-    if plan.prior.attr("executor").is_null() {
-        plan.set("executor", "provider");
-    }
     let is_collector = plan.prior.attr("type").as_str() == Some(AppType::Alloy.name());
     if is_collector || plan.prior.attr("update_strategy").is_null() {
         let strategy = spec.map(|spec| Value::from(spec.update_strategy()));

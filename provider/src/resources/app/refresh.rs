@@ -169,9 +169,6 @@ impl App {
         {
             read.state.set_attr("image_digest", digest.as_str());
         }
-        if !entry.is_locked() {
-            read.state.set_attr("executor", entry.executor.as_str());
-        }
         let unhealthy = entry
             .spec
             .as_ref()

@@ -268,8 +268,6 @@ fn outputs() -> Vec<Attribute> {
             "How a new generation replaces the old one, which depends on `type`: `blue-green` or `stop-replace`. An app \
              of type `alloy` has `stop-replace` if it has a `service`.",
         ),
-        computed(Attribute::string("executor")).describe("The program that manages the app, as recorded in the fleet \
-            project. This version of the provider always records `provider`."),
         computed(Attribute::number("revision")).describe("The revision number of the app's declaration in the fleet \
             project."),
         computed(Attribute::string("phase")).describe(

@@ -82,7 +82,6 @@ pub struct Declared {
     pub node_secrets_version: Given<u64>,
     /// The secrets whose value contains a line break or a NUL, by machine and name.
     pub multiline_secrets: BTreeSet<(Option<String>, String)>,
-    pub params: Given<GivenMap>,
     pub alloy: Given<DeclaredAlloy>,
     pub primary: Given<String>,
 

@@ -37,7 +37,6 @@ fn applied() -> (Value, Private) {
     for (name, value) in [
         ("owner", Value::from("me")),
         ("update_strategy", "blue-green".into()),
-        ("executor", "provider".into()),
         ("revision", 1_i64.into()),
         ("phase", "serving".into()),
         ("image_digest", "d1".into()),
@@ -437,7 +436,6 @@ fn steps_list_adoptions() {
         ]
     );
     assert_eq!(plan.attr("update_strategy").as_str(), Some("blue-green"));
-    assert_eq!(plan.attr("executor").as_str(), Some("provider"));
     assert_eq!(plan.attr("owner").as_str(), Some("me"));
     let steps = plan.attr("rollout_steps").as_list().unwrap_or_default();
     let steps: Vec<_> = steps.iter().filter_map(Value::as_str).collect();

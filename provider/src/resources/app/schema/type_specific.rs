@@ -70,7 +70,7 @@ pub(super) fn secrets() -> [Attribute; 4] {
     ]
 }
 
-pub(super) fn builtin_type_attributes() -> [Attribute; 4] {
+pub(super) fn builtin_type_attributes() -> [Attribute; 3] {
     [
         Attribute::single(
             "alloy",
@@ -99,9 +99,6 @@ pub(super) fn builtin_type_attributes() -> [Attribute; 4] {
             "The settings of Grafana Alloy. Only for type `alloy`. The provider writes `/etc/alloy/config.alloy` \
              before the workload starts. The image must run Alloy 1.5 or later as root, as `grafana/alloy` does.",
         ),
-        Attribute::map("params", Type::String)
-            .optional()
-            .describe("Reserved for a later version."),
         Attribute::string("primary")
             .optional()
             .describe(

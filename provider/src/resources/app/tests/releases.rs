@@ -1,5 +1,7 @@
-//! Tests that configurations written for earlier releases still produce the same spec.
+//! Tests that the configurations, states and records of earlier releases still give the same app.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use domain_spec::app::AppSpec;
 use serde_json::Value as Json;
 
@@ -44,5 +46,59 @@ fn a_declaration_is_published_as_earlier_releases_did() {
             "{}",
             case["declared"]
         );
+    }
+}
+
+/// These states have the attributes `params` and `executor`, and their private states have the field `unfinished`.
+const STATES: [&str; 4] = [
+    include_str!("../../../../../acceptance/fixtures/first-release/state.json"),
+    include_str!("../../../../../acceptance/fixtures/second-release/state.json"),
+    include_str!("../../../../../acceptance/fixtures/third-release/state.json"),
+    include_str!("../../../../../acceptance/fixtures/fourth-release/state.json"),
+];
+
+#[test]
+fn a_state_with_removed_fields_opens_and_declares_the_same_app() {
+    let states = STATES.map(|text| serde_json::from_str::<Json>(text).expect("a fixture"));
+    let resources = states
+        .iter()
+        .flat_map(|state| state["resources"].as_array().expect("resources"));
+    let apps = resources.filter(|resource| resource["type"] == "homelab_app");
+    let instances = Vec::from_iter(apps.map(|app| &app["instances"][0]));
+    assert_eq!(instances.len(), 20);
+    for instance in instances {
+        let attributes = &instance["attributes"];
+        assert!(attributes.get("params").is_some() && attributes.get("executor").is_some());
+        let state = Value::from_json(attributes, &schema::schema().object_type()).expect("a state");
+        let spec = model::declared(&state).spec().expect("a sound declaration");
+        let bytes = STANDARD
+            .decode(instance["private"].as_str().expect("a private state"))
+            .expect("Base64");
+        assert!(String::from_utf8_lossy(&bytes).contains("\"unfinished\""));
+        let private = private::Private::read(&bytes).expect("a readable private state");
+        assert_eq!(private.spec.expect("a spec").name, spec.name);
+    }
+}
+
+#[test]
+fn an_import_drops_the_removed_attributes_of_the_last_apply() {
+    let import = |removed: &str| {
+        let applied = format!(
+            r#"{{"revision":3,"declaration":{{{removed}"name":"web","type":"generic-stateless","replicas":"1","image":{{"alias":"app/v1"}}}}}}"#
+        );
+        let entry = Entry {
+            applied: Some(serde_json::from_str(&applied).expect("a record")),
+            ..entry()
+        };
+        let look = look(record(Some(entry), 1), Vec::new());
+        import::imported_state("web", &cluster(), &look).expect("an app")
+    };
+    let expected = import("");
+    assert_eq!(
+        expected.attr("image").attr("alias").as_str(),
+        Some("app/v1")
+    );
+    for removed in [r#""params":null,"#, r#""params":{},"executor":"provider","#] {
+        assert_eq!(import(removed), expected, "{removed}");
     }
 }

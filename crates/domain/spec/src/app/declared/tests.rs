@@ -312,7 +312,6 @@ fn unknown_values_cause_no_issues() {
         node_secrets: Given::Unknown,
         multiline_secrets: BTreeSet::new(),
         node_secrets_version: Given::Unknown,
-        params: Given::Unknown,
         alloy: Given::Unknown,
         primary: Given::Unknown,
         socket: Given::Unknown,

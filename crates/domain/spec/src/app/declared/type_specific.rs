@@ -9,32 +9,16 @@ use crate::value::given::Given;
 use crate::value::issue::{Issue, Step, attribute};
 use crate::value::name;
 
-/// Builds the spec's `params` from the `socket` attribute. Refuses every entry that the user has set in `params`.
+/// Builds the spec's `params` from the `socket` attribute.
 pub(super) fn read_params(
     declared: &Declared,
     r#type: Option<AppType>,
     issues: &mut Vec<Issue>,
 ) -> Option<BTreeMap<String, String>> {
     let socket = read_socket(declared, r#type, issues)?;
-    let read = socket.map(|path| (agent::SOCKET.to_owned(), path));
-    let read = read.into_iter().collect();
-    let params = match &declared.params {
-        Given::Absent => return Some(read),
-        Given::Unknown => return None,
-        Given::Known(params) => params,
-    };
-    for key in params.keys() {
-        let Some(r#type) = r#type else { continue };
-        issues.push(Issue::new(
-            vec![Step::Attribute("params"), Step::Key(key.clone())],
-            "An app of this type has no such parameter",
-            format!(
-                "`params` sets {key:?}, but apps of type {:?} take no parameters. Remove it.",
-                r#type.name()
-            ),
-        ));
-    }
-    Some(read)
+    Some(BTreeMap::from_iter(
+        socket.map(|path| (agent::SOCKET.to_owned(), path)),
+    ))
 }
 
 /// Reads `socket`. Returns `None` if it is unknown, and `Some(None)` if it is not set.

@@ -11,7 +11,7 @@ use reconcile::error::Error;
 use reconcile::member::{self, MembersSnapshot};
 use reconcile::observe::available::AvailableResources;
 use reconcile::observe::snapshot::{self, Snapshot};
-use tfplugin::Diagnostic;
+use tfplugin::{Diagnostic, ReadState};
 use tokio::sync::OnceCell;
 
 use crate::diagnose::{self, UnresponsiveReason};
@@ -111,6 +111,30 @@ impl Session {
             )))),
             Some(Ok(())) | None => Ok(cluster),
         }
+    }
+
+    /// Returns the cluster for a change, and turns off the caches.
+    pub(crate) async fn cluster_to_write(
+        &self,
+        kept: Option<KnownCluster>,
+    ) -> Result<Cluster, Diagnostic> {
+        let cluster = self.expected_cluster(kept).map_err(NoCluster::diagnostic)?;
+        self.about_to_write().await;
+        Ok(cluster)
+    }
+
+    /// Returns the cluster for a refresh, or adds the error to `read`. An unknown provider block only skips the refresh.
+    pub(crate) fn cluster_to_read(
+        &self,
+        kept: Option<KnownCluster>,
+        read: &mut ReadState,
+    ) -> Option<Cluster> {
+        match self.expected_cluster(kept) {
+            Ok(cluster) => return Some(cluster),
+            Err(NoCluster::NotKnownYet) => {}
+            Err(none) => read.diagnostics.push(none.diagnostic()),
+        }
+        None
     }
 
     /// Returns a snapshot of all apps. All resources share it, so more resources don't cause more requests.

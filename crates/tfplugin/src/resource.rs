@@ -206,11 +206,11 @@ impl Applied {
     }
 
     /// Creates a failed result with the state that the failure left behind.
-    pub fn failed(state: Value, diagnostic: Diagnostic) -> Applied {
+    pub fn failed(state: Value, diagnostics: impl Into<Diagnostics>) -> Applied {
         Applied {
             state,
             private: Vec::new(),
-            diagnostics: diagnostic.into(),
+            diagnostics: diagnostics.into(),
         }
     }
 
@@ -232,6 +232,17 @@ pub struct ReadState {
     pub diagnostics: Diagnostics,
 }
 
+/// The result of a read that has changed nothing so far.
+impl From<ReadRequest> for ReadState {
+    fn from(request: ReadRequest) -> ReadState {
+        ReadState {
+            state: request.current,
+            private: request.private,
+            diagnostics: Diagnostics::new(),
+        }
+    }
+}
+
 /// The result of [`Resource::import`].
 #[derive(Clone)]
 pub struct Imported {
@@ -241,6 +252,21 @@ pub struct Imported {
     pub private: Vec<u8>,
     /// Errors and warnings for the user.
     pub diagnostics: Diagnostics,
+}
+
+impl Imported {
+    /// Creates a result without a private state. The state of a failed import is null.
+    pub fn new(result: Result<Value, impl Into<Diagnostics>>) -> Imported {
+        let (state, diagnostics) = match result {
+            Ok(state) => (state, Diagnostics::new()),
+            Err(diagnostics) => (Value::Null, diagnostics.into()),
+        };
+        Imported {
+            state,
+            private: Vec::new(),
+            diagnostics,
+        }
+    }
 }
 
 debug_without_private! {

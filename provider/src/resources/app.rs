@@ -217,12 +217,9 @@ impl Resource for App {
             let state = state::fill_unknown(&request.planned, &request.prior);
             return Applied::new(state).private(request.private);
         }
-        match self
-            .session
-            .expected_cluster(cluster_in_fields(&request.private))
-        {
+        let kept = cluster_in_fields(&request.private);
+        match self.session.cluster_to_write(kept).await {
             Ok(cluster) => {
-                self.session.about_to_write().await;
                 let digest = request.planned.attr("image_digest");
                 let refusals =
                     refusals::of_apply(&self.session, &request.config, &request.prior, digest)
@@ -244,17 +241,14 @@ impl Resource for App {
                 guest::check_applied(&cluster, &mut applied, call).await;
                 applied
             }
-            Err(none) => Applied::failed(request.prior, none.diagnostic()).private(request.private),
+            Err(diagnostic) => Applied::failed(request.prior, diagnostic).private(request.private),
         }
     }
 
     async fn delete(&self, request: DeleteRequest, call: &Call) -> Applied {
-        match self
-            .session
-            .expected_cluster(cluster_in_fields(&request.private))
-        {
+        let kept = cluster_in_fields(&request.private);
+        match self.session.cluster_to_write(kept).await {
             Ok(cluster) => {
-                self.session.about_to_write().await;
                 let refusals = successor::of_successor(
                     &self.session,
                     &self.planned,
@@ -275,23 +269,12 @@ impl Resource for App {
                 )
                 .await
             }
-            Err(none) => Applied::failed(request.prior, none.diagnostic()).private(request.private),
+            Err(diagnostic) => Applied::failed(request.prior, diagnostic).private(request.private),
         }
     }
 
     async fn import(&self, request: ImportRequest, _call: &Call) -> Imported {
-        match self.import_entry(&request.id).await {
-            Ok(state) => Imported {
-                state,
-                private: Vec::new(),
-                diagnostics: Diagnostics::new(),
-            },
-            Err(diagnostic) => Imported {
-                state: Value::Null,
-                private: Vec::new(),
-                diagnostics: diagnostic.into(),
-            },
-        }
+        Imported::new(self.import_entry(&request.id).await)
     }
 }
 
@@ -324,9 +307,8 @@ impl App {
 
     async fn check_and_create(&self, mut request: CreateRequest, call: &Call) -> Applied {
         request.config = defaults::fill(&request.config, &Value::Null);
-        match self.session.cluster() {
+        match self.session.cluster_to_write(None).await {
             Ok(cluster) => {
-                self.session.about_to_write().await;
                 let mut refusals = refusals::of_apply(
                     &self.session,
                     &request.config,
@@ -357,7 +339,7 @@ impl App {
                 applied.diagnostics.extend(self.session.notices(&cluster));
                 applied
             }
-            Err(none) => Applied::failed(Value::Null, none.diagnostic()),
+            Err(diagnostic) => Applied::failed(Value::Null, diagnostic),
         }
     }
 

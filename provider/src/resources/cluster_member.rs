@@ -106,25 +106,20 @@ impl Resource for ClusterMember {
     }
 
     async fn create(&self, request: CreateRequest, call: &Call) -> Applied {
-        match self.session.cluster() {
+        match self.session.cluster_to_write(None).await {
             Ok(cluster) => {
-                self.session.about_to_write().await;
                 let mut applied =
                     change::create(&self.change_context(&cluster, call), request).await;
                 // A refresh normally shows the warnings about server certificates, but a create has no refresh.
                 applied.diagnostics.extend(self.session.notices(&cluster));
                 applied
             }
-            Err(none) => Applied::failed(Value::Null, none.diagnostic()),
+            Err(diagnostic) => Applied::failed(Value::Null, diagnostic),
         }
     }
 
     async fn read(&self, request: ReadRequest, _call: &Call) -> ReadState {
-        let mut read = ReadState {
-            state: request.current,
-            private: request.private,
-            diagnostics: Diagnostics::new(),
-        };
+        let mut read = ReadState::from(request);
         let cluster = match self
             .session
             .expected_cluster(cluster_in_fields(&read.private))
@@ -154,12 +149,9 @@ impl Resource for ClusterMember {
         if !plan::is_change(&request.planned) {
             return Applied::new(request.planned).private(request.private);
         }
-        match self
-            .session
-            .expected_cluster(cluster_in_fields(&request.private))
-        {
+        let kept = cluster_in_fields(&request.private);
+        match self.session.cluster_to_write(kept).await {
             Ok(cluster) => {
-                self.session.about_to_write().await;
                 let prior = request.prior.clone();
                 let mut applied =
                     change::update(&self.change_context(&cluster, call), request).await;
@@ -167,17 +159,14 @@ impl Resource for ClusterMember {
                 applied.diagnostics.extend(down);
                 applied
             }
-            Err(none) => Applied::failed(request.prior, none.diagnostic()).private(request.private),
+            Err(diagnostic) => Applied::failed(request.prior, diagnostic).private(request.private),
         }
     }
 
     async fn delete(&self, request: DeleteRequest, call: &Call) -> Applied {
-        match self
-            .session
-            .expected_cluster(cluster_in_fields(&request.private))
-        {
+        let kept = cluster_in_fields(&request.private);
+        match self.session.cluster_to_write(kept).await {
             Ok(cluster) => {
-                self.session.about_to_write().await;
                 if let Some(refusal) =
                     lockout::check(&self.session, &request.prior, &request.private).await
                 {
@@ -185,22 +174,14 @@ impl Resource for ClusterMember {
                 }
                 change::delete(&self.change_context(&cluster, call), request).await
             }
-            Err(none) => Applied::failed(request.prior, none.diagnostic()).private(request.private),
+            Err(diagnostic) => Applied::failed(request.prior, diagnostic).private(request.private),
         }
     }
 
     /// Imports the name, the address and, if the fleet project records one, the owner. Other attributes stay null, so
     /// the provider doesn't manage them until the configuration sets them.
     async fn import(&self, request: ImportRequest, _call: &Call) -> Imported {
-        let imported = |state, diagnostics| Imported {
-            state,
-            private: Vec::new(),
-            diagnostics,
-        };
-        match self.find(&request.id).await {
-            Ok(state) => imported(state, Diagnostics::new()),
-            Err(diagnostic) => imported(Value::Null, diagnostic.into()),
-        }
+        Imported::new(self.find(&request.id).await)
     }
 }
 

@@ -185,18 +185,7 @@ impl<D: Declaration> Resource for RecordResource<D> {
                     .detail("The NATS server has no readable record of this name. Expected the value of `name`.")
             })
         });
-        match found {
-            Ok(()) => Imported {
-                state,
-                private: Vec::new(),
-                diagnostics: Diagnostics::new(),
-            },
-            Err(error) => Imported {
-                state: Value::Null,
-                private: Vec::new(),
-                diagnostics: error.into(),
-            },
-        }
+        Imported::new(found.map(|()| state))
     }
 }
 

@@ -100,11 +100,7 @@ impl Resource for Instance {
     }
 
     async fn read(&self, request: ReadRequest, _call: &Call) -> ReadState {
-        ReadState {
-            state: request.current,
-            private: request.private,
-            diagnostics: Diagnostics::new(),
-        }
+        ReadState::from(request)
     }
 
     async fn update(&self, request: UpdateRequest, _call: &Call) -> Applied {

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use domain_automation::job::admit::{self, Applier};
+use domain_fleet::store::Fleet;
 use domain_spec::app::declared::SpecError;
 use domain_spec::job::Schedule;
 use reconcile::cluster::Cluster;
@@ -18,9 +19,10 @@ use tfplugin::{
     Plan, ReadRequest, ReadState, Resource, Schema, Severity, UpdateRequest, Value,
 };
 
+use super::import::last_apply;
 use super::warnings::{image_home, networking, stack, standby};
 use crate::diagnose;
-use crate::session::{NoCluster, Session};
+use crate::session::Session;
 use model::{Private, name_of};
 
 pub(crate) struct Job {
@@ -32,35 +34,13 @@ impl Job {
         Self { session }
     }
 
-    /// Returns the job's cluster and disables the snapshot cache, in preparation for a change.
-    async fn cluster_to_write(&self, private: &[u8]) -> Result<Cluster, Diagnostic> {
-        let cluster = self
-            .session
-            .expected_cluster(Private::read(private).cluster());
-        self.session.about_to_write().await;
-        cluster.map_err(NoCluster::diagnostic)
-    }
-
     async fn import_entry(&self, name: &str) -> Result<Value, Diagnostic> {
-        let cluster = self.session.cluster().map_err(NoCluster::diagnostic)?;
-        let look = self.session.look(&cluster).await;
-        let look = look.map_err(|error| diagnose::job::failed("Importing", name, &error))?;
-        let refused = |detail: String| {
-            Diagnostic::error(format!("Job {name} cannot be imported")).detail(detail)
-        };
-        let entry = look.fleet.jobs.get(name).and_then(|job| job.live_entry());
-        let entry = entry.ok_or_else(|| {
-            refused(format!(
-                "The fleet project {:?} has no job of this name. Expected the `name` of a job.",
-                cluster.fleet_project
-            ))
-        })?;
-        let applied = entry.applied.as_ref().ok_or_else(|| {
-            refused("The job's first apply never finished. Run `tofu apply` to finish creating the job.".to_owned())
-        })?;
+        let find = |fleet: &Fleet| fleet.jobs.get(name)?.live_entry().cloned();
+        let (entry, applied) =
+            last_apply(&self.session, "Job", name, diagnose::job::failed, find).await?;
         let mut state =
             crate::given::from_declaration(&schema::schema(), &applied.declaration.parse());
-        model::set_outputs(&mut state, entry);
+        model::set_outputs(&mut state, &entry);
         state.set_attr("revision", applied.revision);
         Ok(state)
     }
@@ -125,7 +105,7 @@ impl Resource for Job {
     }
 
     async fn create(&self, request: CreateRequest, call: &Call) -> Applied {
-        match self.cluster_to_write(&[]).await {
+        match self.session.cluster_to_write(None).await {
             Ok(cluster) => {
                 let mut applied = change::create(&cluster, request, call).await;
                 applied.diagnostics.extend(self.session.notices(&cluster));
@@ -136,29 +116,17 @@ impl Resource for Job {
     }
 
     async fn read(&self, request: ReadRequest, _call: &Call) -> ReadState {
-        let mut read = ReadState {
-            state: request.current,
-            private: request.private,
-            diagnostics: Diagnostics::new(),
-        };
-        match self
-            .session
-            .expected_cluster(Private::read(&read.private).cluster())
-        {
-            Ok(cluster) => {
-                match self.session.look(&cluster).await {
-                    Ok(look) => observe(&cluster, &look, &mut read),
-                    Err(error) => read.diagnostics.push(diagnose::job::failed(
-                        "Reading",
-                        name_of(&read.state),
-                        &error,
-                    )),
+        let mut read = ReadState::from(request);
+        let kept = Private::read(&read.private).cluster();
+        if let Some(cluster) = self.session.cluster_to_read(kept, &mut read) {
+            match self.session.look(&cluster).await {
+                Ok(look) => observe(&cluster, &look, &mut read),
+                Err(error) => {
+                    let failed = diagnose::job::failed("Reading", name_of(&read.state), &error);
+                    read.diagnostics.push(failed);
                 }
-                read.diagnostics.extend(self.session.notices(&cluster));
             }
-            // The provider block has unknown values, so skip the refresh.
-            Err(NoCluster::NotKnownYet) => {}
-            Err(none) => read.diagnostics.push(none.diagnostic()),
+            read.diagnostics.extend(self.session.notices(&cluster));
         }
         read
     }
@@ -168,29 +136,23 @@ impl Resource for Job {
         if !request.planned.attr("revision").is_unknown() {
             return Applied::new(request.planned).private(request.private);
         }
-        match self.cluster_to_write(&request.private).await {
+        let kept = Private::read(&request.private).cluster();
+        match self.session.cluster_to_write(kept).await {
             Ok(cluster) => change::update(&cluster, request, call).await,
             Err(diagnostic) => Applied::failed(request.prior, diagnostic).private(request.private),
         }
     }
 
     async fn delete(&self, request: DeleteRequest, call: &Call) -> Applied {
-        match self.cluster_to_write(&request.private).await {
+        let kept = Private::read(&request.private).cluster();
+        match self.session.cluster_to_write(kept).await {
             Ok(cluster) => change::delete(&cluster, request, call).await,
             Err(diagnostic) => Applied::failed(request.prior, diagnostic).private(request.private),
         }
     }
 
     async fn import(&self, request: ImportRequest, _call: &Call) -> Imported {
-        let (state, diagnostics) = match self.import_entry(&request.id).await {
-            Ok(state) => (state, Diagnostics::new()),
-            Err(diagnostic) => (Value::Null, diagnostic.into()),
-        };
-        Imported {
-            state,
-            private: Vec::new(),
-            diagnostics,
-        }
+        Imported::new(self.import_entry(&request.id).await)
     }
 }
 

@@ -5,6 +5,7 @@ mod cluster_member;
 mod deposed;
 mod devices;
 pub(crate) mod guard;
+mod import;
 mod instance;
 mod job;
 mod network;

@@ -153,11 +153,7 @@ impl Resource for Network {
     }
 
     async fn read(&self, request: ReadRequest, _call: &Call) -> ReadState {
-        ReadState {
-            state: request.current,
-            private: request.private,
-            diagnostics: Diagnostics::new(),
-        }
+        ReadState::from(request)
     }
 
     async fn update(&self, request: UpdateRequest, _call: &Call) -> Applied {
@@ -176,11 +172,7 @@ impl Resource for Network {
                  machine into claims, as in claims = { node-a = \"192.168.1.210\" }, and apply. Afterwards you can set \
                  the claims to null: the machines keep their addresses.",
             );
-        Imported {
-            state: Value::Null,
-            private: Vec::new(),
-            diagnostics: refusal.into(),
-        }
+        Imported::new(Err(refusal))
     }
 }
 

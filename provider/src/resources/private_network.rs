@@ -10,7 +10,6 @@ use async_trait::async_trait;
 use domain_spec::app::declared::SpecError;
 use domain_workloads::networking::admit::check_is_new;
 use reconcile::app::preflight;
-use reconcile::cluster::Cluster;
 use reconcile::context::Context;
 use reconcile::context::deadline::Deadline;
 use reconcile::error::Error;
@@ -23,7 +22,7 @@ use tokio::time::timeout;
 
 use super::warnings::TIME_LIMIT;
 use crate::given::from_declaration;
-use crate::session::{NoCluster, Session};
+use crate::session::Session;
 use crate::{diagnose, owner};
 use state::{Private, name_of};
 
@@ -39,19 +38,16 @@ impl PrivateNetwork {
         Self { session }
     }
 
-    fn cluster(&self, private: &[u8]) -> Result<Cluster, NoCluster> {
-        self.session
-            .expected_cluster(Private::read(private).cluster.and_then(|one| one.known()))
-    }
-
     async fn context(
         &self,
         private: &[u8],
         call: &Call,
         limit: Option<Duration>,
     ) -> Result<Context, Diagnostic> {
-        let cluster = self.cluster(private).map_err(NoCluster::diagnostic)?;
-        self.session.about_to_write().await;
+        let cluster = self
+            .session
+            .cluster_to_write(Private::read(private).cluster())
+            .await?;
         Ok(Context::new(
             &cluster,
             &Deadline::new(call.stop_token(), limit.unwrap_or(DEFAULT_TIMEOUT)),
@@ -157,36 +153,25 @@ impl Resource for PrivateNetwork {
     async fn create(&self, request: CreateRequest, call: &Call) -> Applied {
         self.try_create(request, call)
             .await
-            .unwrap_or_else(|diagnostics| Applied {
-                diagnostics,
-                ..Applied::new(Value::Null)
-            })
+            .unwrap_or_else(|diagnostics| Applied::failed(Value::Null, diagnostics))
     }
 
     async fn read(&self, request: ReadRequest, _call: &Call) -> ReadState {
         let name = name_of(&request.current).to_owned();
         // The state has this network, so its replacement needs no warning that it exists.
         self.session.first_time(&format!("private network {name}"));
-        let mut read = ReadState {
-            state: request.current,
-            private: request.private,
-            diagnostics: Diagnostics::new(),
-        };
-        match self.cluster(&read.private) {
-            Ok(cluster) => {
-                let refresh = async {
-                    let look = self.session.look(&cluster).await?;
-                    let facts = preflight::known_facts(&cluster).await?;
-                    Ok::<_, Arc<Error>>(state::refresh(&cluster, &look, &facts, &mut read)?)
-                };
-                if let Err(error) = refresh.await {
-                    read.diagnostics.extend(failed("Reading", &name, &error));
-                }
-                read.diagnostics.extend(self.session.notices(&cluster));
+        let mut read = ReadState::from(request);
+        let kept = Private::read(&read.private).cluster();
+        if let Some(cluster) = self.session.cluster_to_read(kept, &mut read) {
+            let refresh = async {
+                let look = self.session.look(&cluster).await?;
+                let facts = preflight::known_facts(&cluster).await?;
+                Ok::<_, Arc<Error>>(state::refresh(&cluster, &look, &facts, &mut read)?)
+            };
+            if let Err(error) = refresh.await {
+                read.diagnostics.extend(failed("Reading", &name, &error));
             }
-            // The provider block has unknown values, so skip the refresh. The apps already warn about that.
-            Err(NoCluster::NotKnownYet) => {}
-            Err(none) => read.diagnostics.push(none.diagnostic()),
+            read.diagnostics.extend(self.session.notices(&cluster));
         }
         read
     }
@@ -208,14 +193,13 @@ impl Resource for PrivateNetwork {
                 private_network::repair(&context, name),
             )
             .await?;
-            Ok(Private::write(&context.cluster, Vec::new()))
+            Ok::<_, Diagnostics>(Private::write(&context.cluster, Vec::new()))
         };
         match repair.await {
             Ok(private) => Applied::new(request.planned).private(private),
-            Err(diagnostics) => Applied {
-                diagnostics,
-                ..Applied::new(request.prior).private(request.private)
-            },
+            Err(diagnostics) => {
+                Applied::failed(request.prior, diagnostics).private(request.private)
+            }
         }
     }
 
@@ -245,10 +229,9 @@ impl Resource for PrivateNetwork {
                 diagnostics: Diagnostics::from_iter(stays(name, &users)),
                 ..Applied::new(Value::Null)
             },
-            Err(diagnostics) => Applied {
-                diagnostics,
-                ..Applied::new(request.prior).private(request.private)
-            },
+            Err(diagnostics) => {
+                Applied::failed(request.prior, diagnostics).private(request.private)
+            }
         }
     }
 

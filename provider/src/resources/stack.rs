@@ -8,6 +8,7 @@ mod schema;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use domain_fleet::store::Fleet;
 use domain_fleet::store::entry::Entry;
 use domain_fleet::unit::Unit;
 use domain_protection::lost;
@@ -23,9 +24,10 @@ use tfplugin::{
 };
 
 use super::deposed::Deposed;
+use super::import::last_apply;
 use super::unfinished::Unfinished;
 use super::warnings::{self, creates, interruptions, lost_volumes, protection, standby};
-use crate::session::{NoCluster, Session};
+use crate::session::Session;
 use crate::{diagnose, strict};
 use model::{Private, RefreshedStack, name_of};
 
@@ -44,31 +46,10 @@ impl Stack {
         }
     }
 
-    /// Returns the stack's cluster and disables the snapshot cache, in preparation for a change.
-    async fn cluster_to_write(&self, private: &[u8]) -> Result<Cluster, Diagnostic> {
-        let cluster = self
-            .session
-            .expected_cluster(Private::read(private).cluster());
-        self.session.about_to_write().await;
-        cluster.map_err(NoCluster::diagnostic)
-    }
-
-    async fn import_entry(&self, name: &str) -> Result<Value, Diagnostics> {
-        let cluster = self.session.cluster().map_err(NoCluster::diagnostic)?;
-        let look = self.session.look(&cluster).await;
-        let look = look.map_err(|error| diagnose::stack::failed("Importing", name, &error))?;
-        let refused = |detail: String| {
-            Diagnostic::error(format!("Stack {name} cannot be imported")).detail(detail)
-        };
-        let entry = look.fleet.stack(name).ok_or_else(|| {
-            refused(format!(
-                "The fleet project {:?} has no stack of this name. Expected the `name` of a stack.",
-                cluster.fleet_project
-            ))
-        })?;
-        let applied = entry.applied.as_ref().ok_or_else(|| {
-            refused("The stack's first apply never finished. Run `tofu apply` to finish creating the stack.".to_owned())
-        })?;
+    async fn import_entry(&self, name: &str) -> Result<Value, Diagnostic> {
+        let find = |fleet: &Fleet| fleet.stack(name).cloned();
+        let (entry, applied) =
+            last_apply(&self.session, "Stack", name, diagnose::stack::failed, find).await?;
         Ok(model::imported(&applied.declaration.parse(), &entry.owner))
     }
 }
@@ -177,7 +158,7 @@ impl Resource for Stack {
 
     async fn create(&self, request: CreateRequest, call: &Call) -> Applied {
         let name = name_of(&request.planned).to_owned();
-        let created = match self.cluster_to_write(&[]).await {
+        let created = match self.session.cluster_to_write(None).await {
             Ok(cluster) => {
                 let mut applied = change::create(&cluster, request, call).await;
                 applied.diagnostics.extend(self.session.notices(&cluster));
@@ -190,29 +171,17 @@ impl Resource for Stack {
 
     async fn read(&self, request: ReadRequest, _call: &Call) -> ReadState {
         self.session.in_state.add(Unit::Stack, &request.current);
-        let mut read = ReadState {
-            state: request.current,
-            private: request.private,
-            diagnostics: Diagnostics::new(),
-        };
-        match self
-            .session
-            .expected_cluster(Private::read(&read.private).cluster())
-        {
-            Ok(cluster) => {
-                match self.session.look(&cluster).await {
-                    Ok(look) => observe(&cluster, &look, &mut read),
-                    Err(error) => {
-                        let failed =
-                            diagnose::stack::failed("Reading", name_of(&read.state), &error);
-                        read.diagnostics.push(failed);
-                    }
+        let mut read = ReadState::from(request);
+        let kept = Private::read(&read.private).cluster();
+        if let Some(cluster) = self.session.cluster_to_read(kept, &mut read) {
+            match self.session.look(&cluster).await {
+                Ok(look) => observe(&cluster, &look, &mut read),
+                Err(error) => {
+                    let failed = diagnose::stack::failed("Reading", name_of(&read.state), &error);
+                    read.diagnostics.push(failed);
                 }
-                read.diagnostics.extend(self.session.notices(&cluster));
             }
-            // The provider block has unknown values, so skip the refresh. The stack's apps already warn about that.
-            Err(NoCluster::NotKnownYet) => {}
-            Err(none) => read.diagnostics.push(none.diagnostic()),
+            read.diagnostics.extend(self.session.notices(&cluster));
         }
         read
     }
@@ -223,7 +192,8 @@ impl Resource for Stack {
             let private = Private::on(Private::read(&request.private).cluster());
             return Applied::new(request.planned).private(private.write());
         }
-        match self.cluster_to_write(&request.private).await {
+        let kept = Private::read(&request.private).cluster();
+        match self.session.cluster_to_write(kept).await {
             Ok(cluster) => {
                 let refusals = lost_volumes::refusals(
                     &self.session,
@@ -242,7 +212,8 @@ impl Resource for Stack {
     }
 
     async fn delete(&self, request: DeleteRequest, call: &Call) -> Applied {
-        match self.cluster_to_write(&request.private).await {
+        let kept = Private::read(&request.private).cluster();
+        match self.session.cluster_to_write(kept).await {
             Ok(cluster) => {
                 change::delete(&self.deposed, &self.unfinished, &cluster, request, call).await
             }
@@ -251,15 +222,7 @@ impl Resource for Stack {
     }
 
     async fn import(&self, request: ImportRequest, _call: &Call) -> Imported {
-        let (state, diagnostics) = match self.import_entry(&request.id).await {
-            Ok(state) => (state, Diagnostics::new()),
-            Err(diagnostics) => (Value::Null, diagnostics),
-        };
-        Imported {
-            state,
-            private: Vec::new(),
-            diagnostics,
-        }
+        Imported::new(self.import_entry(&request.id).await)
     }
 }
 

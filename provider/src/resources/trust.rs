@@ -10,7 +10,6 @@ use async_trait::async_trait;
 use domain_fleet::store::record::Record as _;
 use domain_fleet::store::trust::TrustRecord;
 use domain_spec::app::declared::SpecError;
-use reconcile::cluster::Cluster;
 use reconcile::error::Error;
 use reconcile::trust::{self, Wanted};
 use tfplugin::{
@@ -31,11 +30,6 @@ impl Trust {
         Self { session }
     }
 
-    fn cluster(&self, private: &[u8]) -> Result<Cluster, NoCluster> {
-        self.session
-            .expected_cluster(Private::read(private).cluster())
-    }
-
     /// Applies `config`, and returns the state that follows from `planned`.
     async fn apply(
         &self,
@@ -43,7 +37,10 @@ impl Trust {
         owner: String,
         call: &Call,
     ) -> Result<Applied, Diagnostics> {
-        let cluster = self.cluster(private).map_err(NoCluster::diagnostic)?;
+        let cluster = self
+            .session
+            .expected_cluster(Private::read(private).cluster());
+        let cluster = cluster.map_err(NoCluster::diagnostic)?;
         let certificates = match model::declared(config).certificates() {
             Ok(certificates) => certificates,
             Err(SpecError::Refused(issues)) => return Err(diagnose::issues(&issues)),
@@ -77,9 +74,9 @@ impl Trust {
     }
 
     async fn refresh(&self, read: &mut ReadState) -> Result<(), Diagnostics> {
-        let cluster = match self.cluster(&read.private) {
-            Err(NoCluster::NotKnownYet) => return Ok(()),
-            cluster => cluster.map_err(NoCluster::diagnostic)?,
+        let kept = Private::read(&read.private).cluster();
+        let Some(cluster) = self.session.cluster_to_read(kept, read) else {
+            return Ok(());
         };
         let found = Box::pin(trust::read(&cluster)).await;
         let (record, seen) = found.map_err(|error| failed("Reading", &error))?;
@@ -93,7 +90,7 @@ impl Trust {
     }
 
     async fn import_record(&self, id: &str) -> Result<Value, Diagnostics> {
-        let cluster = self.cluster(&[]).map_err(NoCluster::diagnostic)?;
+        let cluster = self.session.cluster().map_err(NoCluster::diagnostic)?;
         let found = Box::pin(trust::read(&cluster)).await;
         let (record, _) = found.map_err(|error| failed("Importing", &error))?;
         let record = record.filter(|_| id == TrustRecord::PROFILE).ok_or_else(|| {
@@ -136,18 +133,13 @@ impl Resource for Trust {
             let values = (&request.config, request.planned, &[][..]);
             self.apply(values, owner::new()?, call).await
         };
-        create.await.unwrap_or_else(|diagnostics| Applied {
-            diagnostics,
-            ..Applied::new(Value::Null)
-        })
+        create
+            .await
+            .unwrap_or_else(|diagnostics| Applied::failed(Value::Null, diagnostics))
     }
 
     async fn read(&self, request: ReadRequest, _call: &Call) -> ReadState {
-        let mut read = ReadState {
-            state: request.current,
-            private: request.private,
-            diagnostics: Diagnostics::new(),
-        };
+        let mut read = ReadState::from(request);
         if let Err(diagnostics) = self.refresh(&mut read).await {
             read.diagnostics.extend(diagnostics);
         }
@@ -157,18 +149,15 @@ impl Resource for Trust {
     async fn update(&self, request: UpdateRequest, call: &Call) -> Applied {
         let values = (&request.config, request.planned, &request.private[..]);
         let result = self.apply(values, owner_of(&request.prior).to_owned(), call);
-        result.await.unwrap_or_else(|diagnostics| Applied {
-            diagnostics,
-            ..Applied::new(request.prior).private(request.private)
+        result.await.unwrap_or_else(|diagnostics| {
+            Applied::failed(request.prior, diagnostics).private(request.private)
         })
     }
 
     async fn delete(&self, request: DeleteRequest, _call: &Call) -> Applied {
         let destroy = async {
-            let cluster = self
-                .cluster(&request.private)
-                .map_err(NoCluster::diagnostic)?;
-            self.session.about_to_write().await;
+            let kept = Private::read(&request.private).cluster();
+            let cluster = self.session.cluster_to_write(kept).await?;
             let destroyed = Box::pin(trust::destroy(&cluster, owner_of(&request.prior))).await;
             destroyed.map_err(|error| failed("Destroying", &error))
         };
@@ -183,15 +172,7 @@ impl Resource for Trust {
     }
 
     async fn import(&self, request: ImportRequest, _call: &Call) -> Imported {
-        let (state, diagnostics) = match self.import_record(&request.id).await {
-            Ok(state) => (state, Diagnostics::new()),
-            Err(diagnostics) => (Value::Null, diagnostics),
-        };
-        Imported {
-            state,
-            private: Vec::new(),
-            diagnostics,
-        }
+        Imported::new(self.import_record(&request.id).await)
     }
 }
 

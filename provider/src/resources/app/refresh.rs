@@ -27,11 +27,7 @@ use crate::session::NoCluster;
 impl App {
     pub(super) async fn refresh(&self, request: ReadRequest) -> ReadState {
         let _running = self.planned.activity.begin();
-        let mut read = ReadState {
-            state: request.current,
-            private: request.private,
-            diagnostics: Diagnostics::new(),
-        };
+        let mut read = ReadState::from(request);
         let cluster = match self
             .session
             .expected_cluster(cluster_in_fields(&read.private))

@@ -6,6 +6,7 @@ use domain_spec::app::declared::SpecError;
 use domain_spec::bridge_name;
 use domain_spec::private_network::{DeclaredNetwork, NetworkSpec};
 use domain_workloads::networking::tunnels;
+use incus::KnownCluster;
 use reconcile::cluster::Cluster;
 use reconcile::error::Error;
 use reconcile::observe::snapshot::Snapshot;
@@ -24,6 +25,10 @@ pub(super) struct Private {
 }
 
 impl Private {
+    pub(super) fn cluster(&self) -> Option<KnownCluster> {
+        self.cluster.as_ref()?.known()
+    }
+
     pub(super) fn read(bytes: &[u8]) -> Self {
         serde_json::from_slice(bytes).unwrap_or_default()
     }

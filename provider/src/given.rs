@@ -4,9 +4,35 @@
 use std::collections::BTreeMap;
 
 use domain_spec::value::given::Given;
+use domain_spec::value::input::Input;
 use domain_spec::value::line;
+use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
 use tfplugin::{Diagnostic, Value};
+
+/// Reads the attributes of an object into the fields of a `Declared…` struct. The caller sets those that serde skips.
+pub(crate) fn fields<T: DeserializeOwned + Default>(object: &Value) -> T {
+    input(object).read()
+}
+
+fn input(value: &Value) -> Input<'_> {
+    match value {
+        Value::Null => Input::Null,
+        Value::Unknown => Input::Unknown,
+        Value::Bool(flag) => Input::Flag(*flag),
+        // As in `whole`.
+        Value::Number(number) => Input::Number(number.as_u64().unwrap_or_default()),
+        Value::String(text) => Input::Text(text),
+        Value::List(items) | Value::Set(items) => Input::List(items.iter().map(input).collect()),
+        Value::Map(members) | Value::Object(members) => Input::Map(
+            members
+                .iter()
+                .map(|(name, member)| (name.as_str(), input(member)))
+                .collect(),
+        ),
+        Value::Dynamic(_, value) => input(value),
+    }
+}
 
 /// Converts a value to a [`Given`], applying `read` if the value is known and not null.
 pub(crate) fn given<T>(value: &Value, read: impl FnOnce(&Value) -> T) -> Given<T> {

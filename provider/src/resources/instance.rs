@@ -2,9 +2,7 @@
 //! only in the state.
 
 use async_trait::async_trait;
-use domain_machines::install::machine::{
-    self, Advice, Declared, DeclaredNetwork, DeclaredSecurity,
-};
+use domain_machines::install::machine::{Advice, Declared};
 use domain_spec::value::mac::Mac;
 use domain_spec::value::name;
 use tfplugin::{
@@ -13,40 +11,13 @@ use tfplugin::{
 };
 
 use crate::diagnose;
-use crate::given::{flag, given, list, text};
+use crate::given::fields;
 
 #[derive(Debug)]
 pub(crate) struct Instance;
 
-/// Reads a machine from a `homelab_instance`, or from the `machine` attribute of a seed.
-pub(super) fn model(config: &Value) -> Declared {
-    Declared {
-        name: text(config.attr("name")),
-        mac: text(config.attr("mac")),
-        network: given(config.attr("network"), |network| DeclaredNetwork {
-            name: text(network.attr("name")),
-            cidr: text(network.attr("cidr")),
-            gateway: text(network.attr("gateway")),
-            dns: given(network.attr("dns"), list),
-        }),
-        address: text(config.attr("address")),
-        role: text(config.attr("role")),
-        os: text(config.attr("os")),
-        dhcp: flag(config.attr("dhcp")),
-        security: given(config.attr("security"), |security| DeclaredSecurity {
-            tpm: flag(security.attr("tpm")),
-            secure_boot: flag(security.attr("secure_boot")),
-        }),
-        install_disk: given(config.attr("install_disk"), |disk| {
-            machine::disk::Declared {
-                id: text(disk.attr("id")),
-                bus: text(disk.attr("bus")),
-                min_size: text(disk.attr("min_size")),
-                max_size: text(disk.attr("max_size")),
-                sort_order: text(disk.attr("sort_order")),
-            }
-        }),
-    }
+fn model(config: &Value) -> Declared {
+    fields(config)
 }
 
 /// Whether two strings are the same MAC address in any format.

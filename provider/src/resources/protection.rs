@@ -3,14 +3,12 @@
 use std::collections::BTreeSet;
 
 use domain_spec::app::secret::{Secret, SecretMap};
-use domain_spec::protection::declared::{
-    DeclaredBackup, DeclaredProtection, DeclaredStandby, KEEP_RULES,
-};
+use domain_spec::protection::declared::{DeclaredBackup, DeclaredProtection, KEEP_RULES};
 use domain_spec::value::given::Given;
 use tfplugin::{Attribute, Type, Value, same_duration};
 
-use super::share::{nfs, share, smb};
-use crate::given::{flag, given, text, validate_no_nulls, validate_whole, whole};
+use super::share::{nfs, smb};
+use crate::given::{fields, flag, given, text, validate_no_nulls, validate_whole, whole};
 
 /// The attributes that the state keeps.
 pub(super) const STORED: [&str; 4] = [
@@ -93,23 +91,8 @@ pub(super) fn declared(object: &Value) -> DeclaredProtection {
     };
     let volumes = object.attr("volumes").as_map().into_iter().flatten();
     DeclaredProtection {
-        snapshot_before_upgrade: flag(object.attr("snapshot_before_upgrade")),
-        standby: given(object.attr("standby"), |standby| DeclaredStandby {
-            every: text(standby.attr("every")),
-            member: text(standby.attr("member")),
-            failover: text(standby.attr("failover")),
-            max_loss: text(standby.attr("max_loss")),
-        }),
         backup: given(object.attr("backup"), |backup| DeclaredBackup {
-            repository: text(backup.attr("repository")),
-            nfs: given(backup.attr("nfs"), |nfs| share(nfs, "export")),
-            smb: given(backup.attr("smb"), |smb| share(smb, "share")),
             secrets: given(backup.attr("secrets_wo"), names),
-            secrets_version: whole(backup.attr("secrets_wo_version")),
-            every: text(backup.attr("every")),
-            at: text(backup.attr("at")),
-            timezone: text(backup.attr("timezone")),
-            test_every: text(backup.attr("test_every")),
             keep_within: text(backup.attr("keep").attr("within")),
             keep: given(backup.attr("keep"), keep),
             image: if backup.attr("image").is_unknown() {
@@ -117,13 +100,14 @@ pub(super) fn declared(object: &Value) -> DeclaredProtection {
             } else {
                 text(backup.attr("image").attr("reference"))
             },
+            ..fields(backup)
         }),
         secrets: given(object.attr("backup_secrets_wo"), names),
-        secrets_version: whole(object.attr("backup_secrets_wo_version")),
         volumes: volumes
             .map(|(name, volume)| (name.clone(), flag(volume.attr("backup"))))
             .filter(|(_, flag)| flag.is_set())
             .collect(),
+        ..fields(object)
     }
 }
 

@@ -1,9 +1,6 @@
 //! The attributes `nfs` and `smb`, which mounts and backups have.
 
-use domain_spec::app::declared::DeclaredShare;
-use tfplugin::{Attribute, Value};
-
-use crate::given::{flag, text};
+use tfplugin::Attribute;
 
 fn server() -> Attribute {
     Attribute::string("server")
@@ -48,17 +45,4 @@ pub(super) fn smb() -> Attribute {
         ),
     ])
     .optional()
-}
-
-/// `folder` is "export" or "share".
-pub(super) fn share(share: &Value, folder: &str) -> DeclaredShare {
-    DeclaredShare {
-        server: text(share.attr("server")),
-        folder: text(share.attr(folder)),
-        version: text(share.attr("version")),
-        username: text(share.attr("username")),
-        password_secret: text(share.attr("password_secret")),
-        domain: text(share.attr("domain")),
-        server_inodes: flag(share.attr("server_inodes")),
-    }
 }

@@ -123,7 +123,7 @@ fn body(app: &App<'_>, output: &mut Output, report: &mut Report) -> Object {
         .into_iter()
         .find(|one| one.name() == app.r#type.value);
     let is_collector = known == Some(AppType::Alloy);
-    // `validate::app` doesn't read `alloy`, so it checks a collector as a stateless app.
+    // A collector gets its `alloy` after the validation, which therefore checks it as a stateless app.
     let checked_as = known
         .filter(|_| !is_collector)
         .unwrap_or(AppType::GenericStateless);

@@ -91,21 +91,27 @@ impl AgentSettings {
 }
 
 /// The attributes as the user wrote them.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredAgentSettings {
     pub rebalance: Given<bool>,
     pub joiner_certificate: Given<String>,
     /// Whether `joiner_key_wo` is set.
+    #[serde(rename = "joiner_key_wo")]
     pub joiner_key: Given<()>,
+    #[serde(rename = "joiner_key_wo_version")]
     pub joiner_key_version: Given<u64>,
     pub discover: Given<bool>,
     pub maintenance: Given<DeclaredWindow>,
     pub reboot_members: Given<bool>,
+    #[serde(skip)]
     pub notify: Given<DeclaredReceiver>,
+    #[serde(rename = "notify_wo_version")]
     pub notify_version: Given<u64>,
     /// The attribute `status_page.port`, if `status_page` is set.
+    #[serde(skip)]
     pub status_page: Given<Given<u64>>,
     /// The attribute `status_page.hosts`.
+    #[serde(skip)]
     pub status_hosts: Given<Vec<Given<String>>>,
     pub image_check_interval: Given<String>,
 }

@@ -3,6 +3,7 @@
 use core::ops::RangeInclusive;
 
 use ipnet::Ipv4Net;
+use serde::Deserialize;
 
 use crate::app::declared::SpecError;
 use crate::value::given::Given;
@@ -20,7 +21,7 @@ pub struct NetworkSpec {
     pub mtu: Option<u32>,
 }
 
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Deserialize)]
 pub struct DeclaredNetwork {
     pub name: Given<String>,
     pub cidr: Given<String>,

@@ -5,6 +5,7 @@ pub mod certificate;
 pub mod duration;
 pub mod given;
 pub mod hex;
+pub mod input;
 pub mod issue;
 pub mod line;
 pub mod mac;

@@ -1,9 +1,7 @@
 //! The attribute `root_disk`, and what a plan says about it.
 
-use domain_spec::app::declared::DeclaredRootDisk;
 use domain_spec::app::root_disk::ROOT_DISK;
 use domain_spec::app::{AppSpec, AppType};
-use domain_spec::value::given::Given;
 use domain_workloads::preflight::root_disk::{
     check_change, check_disk, undeclared_files, unused_image,
 };
@@ -12,7 +10,6 @@ use tfplugin::{Attribute, Diagnostic, Diagnostics, Value};
 use super::model;
 use super::private::Private;
 use crate::diagnose;
-use crate::given::{flag, given, text};
 use crate::strict::Rule;
 
 pub(super) fn attribute() -> Attribute {
@@ -32,13 +29,6 @@ pub(super) fn attribute() -> Attribute {
         "The root disk of a [virtual machine or a system container](../reference/storage.md#virtual-machines-and-kept-root-disks). Only a \
          `generic-exclusive` app with one replica and without an OCI image can keep it.",
     )
-}
-
-pub(super) fn declared(object: &Value) -> Given<DeclaredRootDisk> {
-    given(object.attr(ROOT_DISK), |disk| DeclaredRootDisk {
-        keep: flag(disk.attr("keep")),
-        size: text(disk.attr("size")),
-    })
 }
 
 /// Announces the refusals of the apply. An error would also stop `-replace` and `tofu destroy`, which are the ways out.

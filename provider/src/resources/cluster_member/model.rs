@@ -2,13 +2,11 @@
 //! normalises it.
 
 use domain_fleet::member::{MemberSpec, Role};
-use domain_machines::member::declared::{
-    Declared, DeclaredOnDestroy, DeclaredStorage, DeclaredTimeouts,
-};
+use domain_machines::member::declared::Declared;
 use serde_json::Value as Json;
 use tfplugin::Value;
 
-use crate::given::{attributes_json, flag, given, list, text, texts};
+use crate::given::{attributes_json, fields, given};
 
 /// The configurable attributes. The fleet project stores their last applied values.
 const DECLARED: [&str; 14] = [
@@ -34,33 +32,9 @@ pub(super) fn declaration(object: &Value) -> Json {
 }
 
 pub(super) fn declared(object: &Value) -> Declared {
-    let timeouts = object.attr("timeouts");
     Declared {
-        name: text(object.attr("name")),
-        address: text(object.attr("address")),
-        role: text(object.attr("role")),
-        server_fingerprint: text(object.attr("server_fingerprint")),
-        groups: given(object.attr("groups"), list),
-        config: given(object.attr("config"), texts),
-        failure_domain: text(object.attr("failure_domain")),
-        state: text(object.attr("state")),
-        storage: given(object.attr("storage"), |storage| DeclaredStorage {
-            pool: text(storage.attr("pool")),
-            driver: text(storage.attr("driver")),
-            source: text(storage.attr("source")),
-        }),
-        metrics_certificate: text(object.attr("metrics_certificate")),
         os: given(object.attr("os"), super::os::declared),
-        wait: flag(object.attr("wait")),
-        on_destroy: given(object.attr("on_destroy"), |on_destroy| DeclaredOnDestroy {
-            evacuate: flag(on_destroy.attr("evacuate")),
-            force: flag(on_destroy.attr("force")),
-        }),
-        timeouts: DeclaredTimeouts {
-            create: text(timeouts.attr("create")),
-            update: text(timeouts.attr("update")),
-            delete: text(timeouts.attr("delete")),
-        },
+        ..fields(object)
     }
 }
 

@@ -1,12 +1,12 @@
 //! The attribute `os` of `homelab_cluster_member`.
 
 use domain_machines::install::seed::DeclaredProxy;
-use domain_machines::member::declared::os::{DeclaredOs, DeclaredSyslog};
+use domain_machines::member::declared::os::DeclaredOs;
 use domain_machines::member::observation::Member;
 use reconcile::member::ClusterSnapshot;
 use tfplugin::{Attribute, Diagnostic, Type, Value};
 
-use crate::given::{given, text};
+use crate::given::{fields, given, text};
 use crate::resources::seed;
 
 pub(super) fn attribute() -> Attribute {
@@ -71,17 +71,11 @@ pub(super) fn attribute() -> Attribute {
 
 pub(super) fn declared(os: &Value) -> DeclaredOs {
     DeclaredOs {
-        syslog: given(os.attr("syslog"), |syslog| DeclaredSyslog {
-            address: text(syslog.attr("address")),
-            protocol: text(syslog.attr("protocol")),
-            log_format: text(syslog.attr("log_format")),
-        }),
-        time: given(os.attr("time"), seed::model::time),
         proxy: given(os.attr("proxy"), |proxy| DeclaredProxy {
             password: text(proxy.attr("password_wo")),
-            ..seed::model::proxy(proxy)
+            ..fields(proxy)
         }),
-        update: given(os.attr("update"), seed::model::update),
+        ..fields(os)
     }
 }
 

@@ -3,12 +3,12 @@
 use domain_fleet::job::JobRecord;
 use domain_fleet::store::entry::Entry;
 use domain_spec::job::JobSpec;
-use domain_spec::job::declared::{DeclaredExec, DeclaredJob};
+use domain_spec::job::declared::DeclaredJob;
 use incus::KnownCluster;
 use serde::{Deserialize, Serialize};
 use tfplugin::Value;
 
-use crate::given::{given, list, text, texts};
+use crate::given::fields;
 use crate::resources::app;
 use crate::resources::private_state::PinnedCluster;
 
@@ -35,15 +35,7 @@ pub(super) const STORED: [&str; 15] = [
 pub(in crate::resources) fn declared(object: &Value) -> DeclaredJob {
     DeclaredJob {
         container: app::model::declared(object),
-        exec: given(object.attr("exec"), |exec| DeclaredExec {
-            app: text(exec.attr("app")),
-            command: given(exec.attr("command"), list),
-            user: text(exec.attr("user")),
-        }),
-        schedule: text(object.attr("schedule")),
-        timezone: text(object.attr("timezone")),
-        timeout: text(object.attr("timeout")),
-        triggers: given(object.attr("triggers"), texts),
+        ..fields(object)
     }
 }
 

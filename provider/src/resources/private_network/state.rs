@@ -13,7 +13,7 @@ use reconcile::observe::snapshot::Snapshot;
 use serde::{Deserialize, Serialize};
 use tfplugin::{ReadState, Value};
 
-use crate::given::{text, whole};
+use crate::given::fields;
 use crate::resources::private_state::PinnedCluster;
 
 #[derive(Default, Serialize, Deserialize)]
@@ -40,12 +40,7 @@ impl Private {
 }
 
 pub(super) fn spec(object: &Value) -> Result<NetworkSpec, SpecError> {
-    DeclaredNetwork {
-        name: text(object.attr("name")),
-        cidr: text(object.attr("cidr")),
-        mtu: whole(object.attr("mtu")),
-    }
-    .spec()
+    fields::<DeclaredNetwork>(object).spec()
 }
 
 pub(super) fn name_of(object: &Value) -> &str {

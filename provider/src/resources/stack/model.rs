@@ -1,7 +1,7 @@
 //! Converts `homelab_stack` values to domain types, and defines the stack's private state.
 
 use domain_spec::stack::StackSpec;
-use domain_spec::stack::declared::{Declared, DeclaredVolume};
+use domain_spec::stack::declared::Declared;
 use domain_workloads::stack::observed::ObservedStack;
 use incus::KnownCluster;
 use serde::{Deserialize, Serialize};
@@ -9,31 +9,14 @@ use serde_json::Value as Json;
 use tfplugin::Value;
 
 use super::schema::schema;
-use crate::given::{attributes_json, given, text};
+use crate::given::{attributes_json, fields};
 use crate::resources::private_state::PinnedCluster;
 
 /// Reads a stack from a configuration or a state.
 pub(super) fn declared(object: &Value) -> Declared {
-    let volume = |volume: &Value| DeclaredVolume {
-        class: text(volume.attr("class")),
-        pool: text(volume.attr("pool")),
-        size: text(volume.attr("size")),
-        owner: text(volume.attr("owner")),
-        mode: text(volume.attr("mode")),
-    };
     Declared {
-        name: text(object.attr("name")),
-        member: text(object.attr("member")),
-        allow_stop: crate::given::flag(object.attr("allow_stop")),
-        isolated: crate::given::flag(object.attr("isolated")),
         protection: crate::resources::protection::declared(object),
-        volumes: given(object.attr("volumes"), |volumes| {
-            let elements = volumes.as_map().into_iter().flatten();
-            // Skip null elements, so that a conditional expression can omit a volume.
-            let set = elements.filter(|(_, value)| !value.is_null());
-            set.map(|(name, value)| (name.clone(), given(value, volume)))
-                .collect()
-        }),
+        ..fields(object)
     }
 }
 

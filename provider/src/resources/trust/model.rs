@@ -9,18 +9,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tfplugin::{Diagnostic, Value};
 
-use crate::given::{from_declaration, given, text, texts};
+use crate::given::{fields, from_declaration};
 use crate::resources::private_state::PinnedCluster;
 
 pub(super) const KEY: &str = "break_glass_key_wo";
 
 pub(super) fn declared(object: &Value) -> Declared {
-    Declared {
-        break_glass: text(object.attr("break_glass_certificate")),
-        joiner: text(object.attr("joiner_certificate")),
-        clients: given(object.attr("client_certificates"), texts),
-        metrics: given(object.attr("metrics_certificates"), texts),
-    }
+    fields(object)
 }
 
 /// Returns the break-glass certificate with its key, if both are known.

@@ -6,9 +6,10 @@ pub mod disk;
 
 use domain_spec::value::given::Given;
 use domain_spec::value::issue::Issue;
+use serde::Deserialize;
 
 /// A machine's configuration, without defaults applied.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct Declared {
     /// The hostname, which is also the name of the cluster member.
     pub name: Given<String>,
@@ -28,7 +29,7 @@ pub struct Declared {
 }
 
 /// The attributes of a `homelab_network` that a machine needs.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredNetwork {
     pub name: Given<String>,
     pub cidr: Given<String>,
@@ -37,7 +38,7 @@ pub struct DeclaredNetwork {
 }
 
 /// The hardware features that protect the disk encryption. Both default to `true`.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredSecurity {
     pub tpm: Given<bool>,
     pub secure_boot: Given<bool>,

@@ -8,6 +8,7 @@ use domain_fleet::member::{Address, MemberSpec, OnDestroy, Role, State, Storage}
 use domain_spec::value::given::Given;
 use domain_spec::value::issue::{Issue, attribute};
 use domain_spec::value::{duration, name};
+use serde::Deserialize;
 
 use crate::member::declared::os::DeclaredOs;
 
@@ -19,7 +20,7 @@ mod settings;
 mod tests;
 
 /// A member's configuration, without defaults applied.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct Declared {
     pub name: Given<String>,
     pub address: Given<String>,
@@ -33,26 +34,28 @@ pub struct Declared {
     pub state: Given<String>,
     pub storage: Given<DeclaredStorage>,
     pub metrics_certificate: Given<String>,
+    #[serde(skip)]
     pub os: Given<DeclaredOs>,
     pub wait: Given<bool>,
     pub on_destroy: Given<DeclaredOnDestroy>,
+    #[serde(default)]
     pub timeouts: DeclaredTimeouts,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredStorage {
     pub pool: Given<String>,
     pub driver: Given<String>,
     pub source: Given<String>,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredOnDestroy {
     pub evacuate: Given<bool>,
     pub force: Given<bool>,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredTimeouts {
     pub create: Given<String>,
     pub update: Given<String>,

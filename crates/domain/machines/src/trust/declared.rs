@@ -8,15 +8,20 @@ use domain_spec::certificate::Certificate;
 use domain_spec::value::given::Given;
 use domain_spec::value::issue::{Issue, Step, attribute, element};
 use domain_spec::value::name;
+use serde::Deserialize;
 
 /// The limit for the number of certificates in each map. They are stored in one profile.
 pub const MAX_CERTIFICATES: usize = 100;
 
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Deserialize)]
 pub struct Declared {
+    #[serde(rename = "break_glass_certificate")]
     pub break_glass: Given<String>,
+    #[serde(rename = "joiner_certificate")]
     pub joiner: Given<String>,
+    #[serde(rename = "client_certificates")]
     pub clients: Given<BTreeMap<String, Given<String>>>,
+    #[serde(rename = "metrics_certificates")]
     pub metrics: Given<BTreeMap<String, Given<String>>>,
 }
 

@@ -33,7 +33,7 @@ impl Window {
 }
 
 /// The attribute `maintenance` as the user wrote it.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredWindow {
     pub days: Given<Vec<Given<String>>>,
     pub from: Given<String>,

@@ -3,10 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use serde::Deserialize;
+
 use super::AppSpec;
 use crate::agent::DeclaredAgentSettings;
 use crate::app::noun::Noun;
 use crate::value::given::Given;
+use crate::value::input::without_nulls;
 use crate::value::issue::{Issue, attribute};
 use crate::value::name;
 
@@ -57,9 +60,10 @@ pub type GivenMap = BTreeMap<String, Given<String>>;
 pub const MAX_REPLICAS: u32 = 999;
 
 /// The attributes of `homelab_app` as the user wrote them, before validation.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct Declared {
     /// What the messages call the resource.
+    #[serde(skip)]
     pub noun: Noun,
     pub name: Given<String>,
     pub r#type: Given<String>,
@@ -68,34 +72,43 @@ pub struct Declared {
     pub workload: Given<DeclaredWorkload>,
     pub health: Given<DeclaredHealth>,
     pub service: Given<DeclaredService>,
+    #[serde(default, deserialize_with = "without_nulls")]
     pub volumes: Given<BTreeMap<String, Given<DeclaredVolume>>>,
     pub root_disk: Given<DeclaredRootDisk>,
     pub placement: Given<DeclaredPlacement>,
     pub live_migration: Given<bool>,
     /// The names in `secrets_wo`. The values stay out of this struct.
+    #[serde(skip)]
     pub secrets: Given<BTreeSet<String>>,
-    /// The attribute `secrets_wo_version`.
+    #[serde(rename = "secrets_wo_version")]
     pub secrets_version: Given<u64>,
     /// The names in `node_secrets_wo`, by machine.
+    #[serde(skip)]
     pub node_secrets: Given<BTreeMap<String, Given<BTreeSet<String>>>>,
-    /// The attribute `node_secrets_wo_version`.
+    #[serde(rename = "node_secrets_wo_version")]
     pub node_secrets_version: Given<u64>,
     /// The secrets whose value contains a line break or a NUL, by machine and name.
+    #[serde(skip)]
     pub multiline_secrets: BTreeSet<(Option<String>, String)>,
     pub alloy: Given<DeclaredAlloy>,
     pub primary: Given<String>,
 
     pub socket: Given<String>,
+    #[serde(skip)]
     pub agent_settings: DeclaredAgentSettings,
+    #[serde(default, deserialize_with = "without_nulls")]
     pub files: Given<BTreeMap<String, Given<DeclaredFile>>>,
+    #[serde(default, deserialize_with = "without_nulls")]
     pub mounts: Given<BTreeMap<String, Given<DeclaredMount>>>,
     pub stack: Given<String>,
     pub aliases: Given<Vec<Given<String>>>,
+    #[serde(skip)]
     pub networking: DeclaredNetworking,
+    #[serde(skip)]
     pub protection: crate::protection::declared::DeclaredProtection,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredService {
     pub ports: Given<Vec<Given<String>>>,
     pub address: Given<String>,
@@ -103,7 +116,7 @@ pub struct DeclaredService {
 }
 
 /// An element of `volumes`.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredVolume {
     pub class: Given<String>,
     pub pool: Given<String>,
@@ -115,20 +128,21 @@ pub struct DeclaredVolume {
     pub read_only: Given<bool>,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredPlacement {
     pub group: Given<String>,
     pub member: Given<String>,
     pub allow_stop: Given<bool>,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredAlloy {
+    #[serde(default, deserialize_with = "without_nulls")]
     pub destinations: Given<BTreeMap<String, Given<DeclaredDestination>>>,
 }
 
 /// An element of `alloy.destinations`.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredDestination {
     pub loki_url: Given<String>,
     pub prometheus_url: Given<String>,
@@ -136,7 +150,7 @@ pub struct DeclaredDestination {
     pub password_secret: Given<String>,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredImage {
     pub reference: Given<String>,
     pub server: Given<String>,
@@ -150,10 +164,11 @@ pub struct DeclaredImage {
     pub min_age: Given<String>,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredWorkload {
     pub kind: Given<String>,
     pub config: Given<GivenMap>,
+    #[serde(default, deserialize_with = "without_nulls")]
     pub devices: Given<BTreeMap<String, Given<GivenMap>>>,
     pub devices_everywhere: Given<Vec<Given<String>>>,
     pub profiles: Given<Vec<Given<String>>>,
@@ -168,10 +183,11 @@ pub struct DeclaredWorkload {
     pub stop_grace_period: Given<String>,
     pub logs: Given<String>,
     pub shm_size: Given<String>,
+    #[serde(default, deserialize_with = "without_nulls")]
     pub tmpfs: Given<BTreeMap<String, Given<DeclaredTmpfs>>>,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredHealth {
     pub check: Given<DeclaredCheck>,
     pub min_healthy_time: Given<String>,
@@ -182,7 +198,7 @@ pub struct DeclaredHealth {
 }
 
 /// The attribute `health.check`.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredCheck {
     pub running: Given<()>,
     pub image: Given<()>,
@@ -193,27 +209,27 @@ pub struct DeclaredCheck {
 }
 
 /// The attribute `health.check.exec`.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredExec {
     pub command: Given<Vec<Given<String>>>,
     pub timeout: Given<String>,
 }
 
 /// The attribute `health.check.http`.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredHttp {
     pub port: Given<u64>,
     pub path: Given<String>,
 }
 
 /// The attribute `health.check.tcp`.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredTcp {
     pub port: Given<u64>,
 }
 
 /// The attribute `health.check.heartbeat_file`.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredHeartbeatFile {
     pub path: Given<String>,
 }

@@ -3,6 +3,8 @@
 use core::time::Duration;
 use std::collections::BTreeMap;
 
+use serde::Deserialize;
+
 use super::{Action, Exec, JobSpec, Schedule};
 use crate::app::declared::{Declared, GivenMap, SpecError};
 use crate::app::noun::Noun;
@@ -17,9 +19,10 @@ pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 const MAX_TIMEOUT: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 /// The attributes of `homelab_job` as the user wrote them.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredJob {
     /// The name, and the attributes that a job shares with apps.
+    #[serde(skip)]
     pub container: Declared,
     pub exec: Given<DeclaredExec>,
     pub schedule: Given<String>,
@@ -28,7 +31,7 @@ pub struct DeclaredJob {
     pub triggers: Given<GivenMap>,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredExec {
     pub app: Given<String>,
     pub command: Given<Vec<Given<String>>>,

@@ -7,6 +7,8 @@ mod standby;
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
+use serde::Deserialize;
+
 use super::schedule::TimeOfDay;
 use super::{Backup, Protection};
 use crate::app::declared::{DeclaredShare, parse};
@@ -24,19 +26,23 @@ const DEFAULT_KEEP: [(&str, u64); 3] = [("daily", 7), ("weekly", 4), ("monthly",
 /// The counts in `backup.keep`.
 pub const KEEP_RULES: [&str; 6] = ["last", "hourly", "daily", "weekly", "monthly", "yearly"];
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredProtection {
     pub snapshot_before_upgrade: Given<bool>,
     pub standby: Given<DeclaredStandby>,
+    #[serde(skip)]
     pub backup: Given<DeclaredBackup>,
     /// The names in `backup_secrets_wo`.
+    #[serde(skip)]
     pub secrets: Given<BTreeSet<String>>,
+    #[serde(rename = "backup_secrets_wo_version")]
     pub secrets_version: Given<u64>,
     /// The attribute `backup` of each volume that sets it.
+    #[serde(skip)]
     pub volumes: BTreeMap<String, Given<bool>>,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredBackup {
     pub repository: Given<String>,
     pub nfs: Given<DeclaredShare>,
@@ -46,13 +52,18 @@ pub struct DeclaredBackup {
     pub timezone: Given<String>,
     pub test_every: Given<String>,
     /// The attribute `keep.within`.
+    #[serde(skip)]
     pub keep_within: Given<String>,
     /// The counts in `keep` that are set.
+    #[serde(skip)]
     pub keep: Given<BTreeMap<String, Given<u64>>>,
     /// The attribute `image.reference`.
+    #[serde(skip)]
     pub image: Given<String>,
     /// The names in `secrets_wo`.
+    #[serde(skip)]
     pub secrets: Given<BTreeSet<String>>,
+    #[serde(rename = "secrets_wo_version")]
     pub secrets_version: Given<u64>,
 }
 

@@ -4,10 +4,13 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::str::FromStr;
 
+use serde::Deserialize;
+
 use super::{SharedVolume, StackSpec, volume_name};
 use crate::app::VolumeClass;
 use crate::app::declared::SpecError;
 use crate::value::given::Given;
+use crate::value::input::without_nulls;
 use crate::value::issue::{Issue, Step, attribute, element};
 use crate::value::{name, size};
 
@@ -15,17 +18,19 @@ use crate::value::{name, size};
 const VOLUME_NAME_LENGTH: usize = 64;
 
 /// The attributes of `homelab_stack`.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Deserialize)]
 pub struct Declared {
     pub name: Given<String>,
     pub member: Given<String>,
     pub allow_stop: Given<bool>,
     pub isolated: Given<bool>,
+    #[serde(skip)]
     pub protection: crate::protection::declared::DeclaredProtection,
+    #[serde(default, deserialize_with = "without_nulls")]
     pub volumes: Given<BTreeMap<String, Given<DeclaredVolume>>>,
 }
 
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Deserialize)]
 pub struct DeclaredVolume {
     pub class: Given<String>,
     pub pool: Given<String>,

@@ -4,12 +4,13 @@
 use domain_spec::value::given::Given;
 use domain_spec::value::issue::{Issue, Step};
 use domain_spec::value::size::parse_size;
+use serde::Deserialize;
 
 /// The minimum disk size for IncusOS, in bytes.
 pub const MIN_SIZE: u64 = 50 << 30;
 
 /// The attribute `install_disk`. A disk must match every criterion that is set.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct Declared {
     /// A substring of the disk's name in `/dev/disk/by-id`.
     pub id: Given<String>,

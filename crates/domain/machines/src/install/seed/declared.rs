@@ -3,17 +3,21 @@
 use std::collections::BTreeMap;
 
 use domain_spec::value::given::Given;
+use domain_spec::value::input::one_line;
+use serde::Deserialize;
 
 use crate::install::machine;
 
 /// A seed's configuration, without defaults applied.
-#[derive(Clone, Default, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct Declared {
+    #[serde(default)]
     pub machine: machine::Declared,
     /// The operator's client certificate for emergency access, in PEM form.
     pub break_glass_certificate: Given<String>,
     /// The certificate of the client that adds the machine to the cluster, in PEM form.
     pub joiner_certificate: Given<String>,
+    #[serde(skip)]
     pub wireguard: Given<DeclaredWireguard>,
     /// The applications that IncusOS installs, such as `incus`.
     pub applications: Given<Vec<Given<String>>>,
@@ -24,6 +28,7 @@ pub struct Declared {
     /// Additional seed files as JSON, keyed by the file name without its extension.
     pub extra_files: Given<BTreeMap<String, Given<String>>>,
     /// The release of IncusOS that reads the seed.
+    #[serde(default, deserialize_with = "one_line")]
     pub incusos_release: Given<String>,
 }
 
@@ -42,7 +47,7 @@ pub struct DeclaredWireguard {
 }
 
 /// The automatic update settings of IncusOS.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredUpdate {
     /// The release channel, such as `stable`.
     pub channel: Given<String>,
@@ -55,7 +60,7 @@ pub struct DeclaredUpdate {
 }
 
 /// A maintenance window. Without days, it applies every day.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredWindow {
     /// `Sunday` to `Saturday`.
     pub start_day_of_week: Given<String>,
@@ -72,22 +77,26 @@ pub struct DeclaredWindow {
 }
 
 /// The machine's time settings. Maintenance windows use this time zone.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredTime {
     /// A zone name such as `Europe/Vienna`. The default is UTC.
+    #[serde(default, deserialize_with = "one_line")]
     pub timezone: Given<String>,
     /// DNS names or IP addresses.
     pub ntp_servers: Given<Vec<Given<String>>>,
 }
 
 /// An HTTP proxy.
-#[derive(Clone, Default, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredProxy {
     /// The proxy's address, as `host:port`.
+    #[serde(default, deserialize_with = "one_line")]
     pub host: Given<String>,
     pub use_tls: Given<bool>,
+    #[serde(default, deserialize_with = "one_line")]
     pub username: Given<String>,
     /// Secret.
+    #[serde(default, deserialize_with = "one_line")]
     pub password: Given<String>,
     /// The hosts that bypass the proxy. `*` is a wildcard.
     pub no_proxy: Given<Vec<Given<String>>>,
@@ -103,12 +112,14 @@ impl core::fmt::Debug for DeclaredProxy {
 }
 
 /// The Tailscale settings. Doesn't implement `Debug`, because it holds a key.
-#[derive(Clone, Default, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredTailscale {
     pub enabled: Given<bool>,
     /// The URL of a self-hosted control server.
+    #[serde(default, deserialize_with = "one_line")]
     pub login_server: Given<String>,
     /// Secret.
+    #[serde(default, deserialize_with = "one_line")]
     pub auth_key: Given<String>,
     pub accept_routes: Given<bool>,
     pub accept_dns: Given<bool>,

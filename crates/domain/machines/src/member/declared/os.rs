@@ -6,20 +6,22 @@ use domain_fleet::member::os::OsSettings;
 use domain_spec::value::duration;
 use domain_spec::value::given::Given;
 use domain_spec::value::issue::{Issue, Step};
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::install::seed::files::{proxy, update};
 use crate::install::seed::{DeclaredProxy, DeclaredTime, DeclaredUpdate, check};
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredOs {
     pub syslog: Given<DeclaredSyslog>,
     pub time: Given<DeclaredTime>,
+    #[serde(skip)]
     pub proxy: Given<DeclaredProxy>,
     pub update: Given<DeclaredUpdate>,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredSyslog {
     /// `ip:port`, or empty to send no logs.
     pub address: Given<String>,

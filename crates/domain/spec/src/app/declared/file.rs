@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use serde::Deserialize;
+
 use super::parse::{absolute_path, at, parsed, read_each};
 use super::reload::{self, DeclaredReload};
 use super::{Declared, write_once};
@@ -27,7 +29,7 @@ const MANAGED_FILES: [&str; 4] = [
 const MANAGED_FOLDERS: [&str; 4] = ["/dev", "/proc", "/sys", crate::app::file::BOUND_FILES];
 
 /// An element of `files`.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredFile {
     pub content: Given<String>,
     pub content_base64: Given<String>,

@@ -4,6 +4,7 @@ use core::str::FromStr;
 use std::net::{IpAddr, Ipv4Addr};
 
 use ipnet::{Ipv4Net, Ipv6Net};
+use serde::Deserialize;
 
 use super::health::attribute_path;
 use crate::app::Health;
@@ -15,7 +16,7 @@ use crate::value::mac::Mac;
 
 const MAX_NAME_SERVERS: usize = 8;
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredLan {
     pub address: Given<String>,
     pub gateway: Given<String>,
@@ -28,7 +29,7 @@ pub struct DeclaredLan {
 }
 
 /// The attributes of a `homelab_network` that `lan` uses.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredLanNetwork {
     pub cidr: Given<String>,
     pub gateway: Given<String>,

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use serde::Deserialize;
+
 use super::health::attribute_path;
 use super::parse::{absolute_path, at, flag, read_each, size};
 use super::share::{DeclaredShare, Reader};
@@ -13,7 +15,7 @@ use crate::value::issue::{Issue, Step, element};
 use crate::value::name;
 
 /// An element of `mounts`.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredMount {
     pub source: Given<String>,
     pub nfs: Given<DeclaredShare>,
@@ -26,7 +28,7 @@ pub struct DeclaredMount {
 }
 
 /// An element of `workload.tmpfs`.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredTmpfs {
     pub size: Given<String>,
 }

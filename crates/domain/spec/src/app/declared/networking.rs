@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use serde::Deserialize;
+
 use super::Declared;
 use super::lan::{self, DeclaredLan};
 use super::stack::{MAX_ALIASES, is_host_name};
@@ -12,6 +14,7 @@ use crate::app::networking::{
 use crate::app::{AppType, Replicas};
 use crate::image::Image;
 use crate::value::given::Given;
+use crate::value::input::without_nulls;
 use crate::value::issue::{Issue, attribute, element, item};
 use crate::value::name;
 
@@ -20,9 +23,10 @@ const MAX_NETWORKS: usize = 32;
 
 type GivenList = Given<Vec<Given<String>>>;
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredNetworking {
     pub private_networks: GivenList,
+    #[serde(default, deserialize_with = "without_nulls")]
     pub private_aliases: Given<BTreeMap<String, GivenList>>,
     pub lan: Given<DeclaredLan>,
     pub network_of: Given<String>,

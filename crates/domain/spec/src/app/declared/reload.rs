@@ -1,5 +1,7 @@
 //! Validates `files.*.reload`.
 
+use serde::Deserialize;
+
 use super::parse::{at, parsed};
 use super::{Declared, DeclaredFile};
 use crate::app::process::Signal;
@@ -9,7 +11,7 @@ use crate::job::declared::is_program;
 use crate::value::given::Given;
 use crate::value::issue::Issue;
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredReload {
     pub signal: Given<String>,
     pub command: Given<Vec<Given<String>>>,

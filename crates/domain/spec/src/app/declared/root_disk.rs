@@ -1,5 +1,7 @@
 //! Validates `root_disk`.
 
+use serde::Deserialize;
+
 use super::{Declared, parse};
 use crate::app::root_disk::{ROOT_DISK, RootDisk};
 use crate::app::{AppType, Replicas};
@@ -7,7 +9,7 @@ use crate::image::{Image, Track};
 use crate::value::given::Given;
 use crate::value::issue::{Issue, Step, attribute};
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredRootDisk {
     pub keep: Given<bool>,
     pub size: Given<String>,

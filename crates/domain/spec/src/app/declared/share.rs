@@ -2,6 +2,8 @@
 
 mod fields;
 
+use serde::Deserialize;
+
 use super::parse::{at, parsed};
 use super::{Declared, DeclaredMount, file};
 use crate::app::Owner;
@@ -10,10 +12,11 @@ use crate::value::given::Given;
 use crate::value::issue::Issue;
 
 /// The attribute `nfs` or `smb` of a mount or a backup.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredShare {
     pub server: Given<String>,
     /// The attribute `export` or `share`.
+    #[serde(rename = "export", alias = "share")]
     pub folder: Given<String>,
     pub version: Given<String>,
     pub username: Given<String>,

@@ -2,6 +2,8 @@
 
 use core::time::Duration;
 
+use serde::Deserialize;
+
 use super::{at, interval, seconds};
 use crate::protection::{Failover, Standby};
 use crate::value::given::Given;
@@ -13,7 +15,7 @@ const MIN_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a workload can still confirm writes after its member was last heard.
 const LEASE_TAIL: Duration = Duration::from_secs(17);
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredStandby {
     pub every: Given<String>,
     pub member: Given<String>,

@@ -43,30 +43,47 @@ pub(crate) fn read_text(path: &Path) -> Result<String, Diagnostic> {
     let file = Location::of_file(path);
     let bytes = read_bytes(path)
         .map_err(|error| Diagnostic::error(&file, format!("The file can't be read: {error}.")))?;
-    let text = decode(&bytes).map_err(|line| {
-        Diagnostic::error(
-            &file.with_line(line),
+    let (text, _, has_errors) = encoding_rs::UTF_8.decode(&bytes);
+    let text = text.replace("\r\n", "\n").replace('\r', "\n");
+    if has_errors {
+        let valid = text
+            .lines()
+            .take_while(|line| !line.contains(char::REPLACEMENT_CHARACTER));
+        return Err(Diagnostic::error(
+            &file.with_line(valid.count() + 1),
             "The line is not valid UTF-8. Save the file as UTF-8.",
-        )
-    })?;
-    Ok(text
-        .trim_start_matches('\u{feff}')
-        .replace("\r\n", "\n")
-        .replace('\r', "\n"))
+        ));
+    }
+    Ok(text)
 }
 
-/// Decodes the text. The error is the number of the first line that can't be decoded.
-fn decode(bytes: &[u8]) -> Result<String, usize> {
-    let unit: fn([u8; 2]) -> u16 = match bytes {
-        [0xff, 0xfe, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] => u16::from_be_bytes,
-        _ => {
-            let line = |end: usize| 1 + bytes[..end].iter().filter(|byte| **byte == b'\n').count();
-            return str::from_utf8(bytes)
-                .map(str::to_owned)
-                .map_err(|error| line(error.valid_up_to()));
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(bytes: impl AsRef<[u8]>) -> Result<String, Diagnostic> {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        std::fs::write(&file, bytes).expect("a write");
+        read_text(file.path())
+    }
+
+    #[test]
+    fn each_encoding_and_line_ending_gives_the_same_text() {
+        let saved = "\u{feff}ä\r\nb\rc";
+        let utf16 = |unit: fn(u16) -> [u8; 2]| Vec::from_iter(saved.encode_utf16().flat_map(unit));
+        for bytes in [
+            saved.into(),
+            utf16(u16::to_le_bytes),
+            utf16(u16::to_be_bytes),
+        ] {
+            assert_eq!(read(bytes).expect("a text"), "ä\nb\nc");
         }
-    };
-    let units: Vec<u16> = bytes.as_chunks().0.iter().copied().map(unit).collect();
-    String::from_utf16(&units).map_err(|_| 1)
+    }
+
+    #[test]
+    fn an_invalid_byte_is_refused_with_its_line() {
+        for bytes in [&b"a\r\n\xe4\n"[..], b"\xff\xfea\0\n\0b"] {
+            assert_eq!(read(bytes).expect_err("an error").location.line, Some(2));
+        }
+    }
 }

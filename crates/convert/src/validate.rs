@@ -34,7 +34,7 @@ fn origin<'a>(object: &'a Object, path: &[Step]) -> Option<&'a Location> {
     inner.or(attribute.origin.as_ref())
 }
 
-/// Reads an app. The converters add its protection and its agent settings after this check.
+/// Reads an app, without its protection and its agent settings.
 fn declared(body: &Object) -> Declared {
     let app = object(body);
     let secrets =

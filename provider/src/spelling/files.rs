@@ -146,8 +146,9 @@ fn read_text(path: &Path, shown: &Path) -> Option<File> {
     if !metadata.is_file() || metadata.len() > MAX_FILE_BYTES {
         return None;
     }
-    let text = fs::read_to_string(path).ok()?;
-    let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
+    let bytes = fs::read(path).ok()?;
+    let (text, _, has_errors) = encoding_rs::UTF_8.decode(&bytes);
+    let text = (!has_errors).then(|| text.replace("\r\n", "\n"))?;
     Some(File {
         name: shown.display().to_string(),
         module: path.parent()?.to_owned(),

@@ -5,6 +5,7 @@
 
 mod activity;
 mod connection;
+mod planned;
 mod provider;
 mod session;
 
@@ -13,7 +14,6 @@ mod ephemeral;
 mod functions;
 mod resources;
 
-mod first_plan;
 mod given;
 mod image_cache;
 mod keys;

@@ -2,18 +2,24 @@
 //! already shown. The client connects on first use, so a configuration with only offline resources needs no Incus.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use incus::{Fingerprint, KnownCluster};
 use reconcile::cluster::Cluster;
 use reconcile::error::Error;
 use reconcile::member::{self, MembersSnapshot};
+use reconcile::observe::available::AvailableResources;
 use reconcile::snapshot::{self, Snapshot};
-use tfplugin::Diagnostic;
+use tfplugin::{Diagnostic, ReadState};
+use tokio::sync::OnceCell;
 
 use crate::diagnose::{self, UnresponsiveReason};
-use crate::first_plan::FirstPlan;
 use crate::image_cache::ImageCache;
+use crate::planned::networks::PlannedNetworks;
+use crate::planned::stacks::PlannedStacks;
+use crate::planned::{PlannedMembers, UnitsInState};
+use crate::strict::Strict;
 
 #[derive(Default)]
 pub(crate) struct Session {
@@ -25,12 +31,31 @@ pub(crate) struct Session {
     /// Cluster data that is read once and shared by the plan-time checks of all new apps.
     pub(crate) first_plan: FirstPlan,
     /// The stacks that this process has planned so far, and their apps.
-    pub(crate) stacks: crate::resources::PlannedStacks,
-    pub(crate) networks: crate::resources::PlannedNetworks,
-    pub(crate) planned_members: crate::resources::PlannedMembers,
-    pub(crate) in_state: crate::resources::creates::UnitsInState,
-    pub(crate) strict: crate::strict::Strict,
+    pub(crate) stacks: PlannedStacks,
+    pub(crate) networks: PlannedNetworks,
+    pub(crate) planned_members: PlannedMembers,
+    pub(crate) in_state: UnitsInState,
+    pub(crate) strict: Strict,
     told: Mutex<BTreeSet<String>>,
+}
+
+/// State shared by the checks of all new apps in one provider process.
+#[derive(Default)]
+pub(crate) struct FirstPlan {
+    pub(crate) available: OnceCell<Result<AvailableResources, String>>,
+    has_ended: AtomicBool,
+}
+
+impl FirstPlan {
+    /// Whether the plan has ended and the apply has begun.
+    pub(crate) fn has_ended(&self) -> bool {
+        self.has_ended.load(Ordering::Relaxed)
+    }
+
+    /// Turns off the checks of new apps. OpenTofu plans again during the apply, when the cache `available` is stale.
+    pub(crate) fn end(&self) {
+        self.has_ended.store(true, Ordering::Relaxed);
+    }
 }
 
 /// The reason why no cluster client is available.
@@ -86,6 +111,30 @@ impl Session {
             )))),
             Some(Ok(())) | None => Ok(cluster),
         }
+    }
+
+    /// Returns the cluster for a change, and turns off the caches.
+    pub(crate) async fn cluster_to_write(
+        &self,
+        kept: Option<KnownCluster>,
+    ) -> Result<Cluster, Diagnostic> {
+        let cluster = self.expected_cluster(kept).map_err(NoCluster::diagnostic)?;
+        self.about_to_write().await;
+        Ok(cluster)
+    }
+
+    /// Returns the cluster for a refresh, or adds the error to `read`. An unknown provider block only skips the refresh.
+    pub(crate) fn cluster_to_read(
+        &self,
+        kept: Option<KnownCluster>,
+        read: &mut ReadState,
+    ) -> Option<Cluster> {
+        match self.expected_cluster(kept) {
+            Ok(cluster) => return Some(cluster),
+            Err(NoCluster::NotKnownYet) => {}
+            Err(none) => read.diagnostics.push(none.diagnostic()),
+        }
+        None
     }
 
     /// Returns a snapshot of all apps. All resources share it, so more resources don't cause more requests.

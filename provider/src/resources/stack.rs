@@ -3,12 +3,12 @@
 mod change;
 mod model;
 mod plan;
-mod planned;
 mod schema;
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use domain_fleet::store::Fleet;
 use domain_fleet::store::entry::Entry;
 use domain_fleet::unit::Unit;
 use domain_protection::lost;
@@ -24,12 +24,12 @@ use tfplugin::{
 };
 
 use super::deposed::Deposed;
-use super::lost_volumes;
+use super::import::last_apply;
 use super::unfinished::Unfinished;
-use crate::session::{NoCluster, Session};
+use super::warnings::{self, creates, interruptions, lost_volumes, protection, standby};
+use crate::session::Session;
 use crate::{diagnose, strict};
 use model::{Private, RefreshedStack, name_of};
-pub(crate) use planned::PlannedStacks;
 
 pub(crate) struct Stack {
     session: Arc<Session>,
@@ -46,31 +46,10 @@ impl Stack {
         }
     }
 
-    /// Returns the stack's cluster and disables the snapshot cache, in preparation for a change.
-    async fn cluster_to_write(&self, private: &[u8]) -> Result<Cluster, Diagnostic> {
-        let cluster = self
-            .session
-            .expected_cluster(Private::read(private).cluster());
-        self.session.about_to_write().await;
-        cluster.map_err(NoCluster::diagnostic)
-    }
-
-    async fn import_entry(&self, name: &str) -> Result<Value, Diagnostics> {
-        let cluster = self.session.cluster().map_err(NoCluster::diagnostic)?;
-        let look = self.session.look(&cluster).await;
-        let look = look.map_err(|error| diagnose::stack::failed("Importing", name, &error))?;
-        let refused = |detail: String| {
-            Diagnostic::error(format!("Stack {name} cannot be imported")).detail(detail)
-        };
-        let entry = look.fleet.stack(name).ok_or_else(|| {
-            refused(format!(
-                "The fleet project {:?} has no stack of this name. Expected the `name` of a stack.",
-                cluster.fleet_project
-            ))
-        })?;
-        let applied = entry.applied.as_ref().ok_or_else(|| {
-            refused("The stack's first apply never finished. Run `tofu apply` to finish creating the stack.".to_owned())
-        })?;
+    async fn import_entry(&self, name: &str) -> Result<Value, Diagnostic> {
+        let find = |fleet: &Fleet| fleet.stack(name).cloned();
+        let (entry, applied) =
+            last_apply(&self.session, "Stack", name, diagnose::stack::failed, find).await?;
         Ok(model::imported(&applied.declaration.parse(), &entry.owner))
     }
 }
@@ -103,7 +82,9 @@ impl Resource for Stack {
     fn plan(&self, plan: &mut Plan<'_>) {
         let unit = Unit::Stack(name_of(plan.config).to_owned());
         let is_replaced = plan.is_create() && self.session.in_state.has(&unit);
-        self.session.stacks.add_stack(plan.config, is_replaced);
+        self.session
+            .stacks
+            .add_stack(model::declared(plan.config), is_replaced);
         self.deposed.record(plan);
         self.session.in_state.add(Unit::Stack, plan.prior);
         plan::plan(plan);
@@ -123,7 +104,7 @@ impl Resource for Stack {
         if let Some(before) = before
             .as_ref()
             .filter(|before| is_renamed || !before.volumes.is_empty())
-            && let Some((_, look)) = super::protection::look(&self.session).await
+            && let Some((_, look)) = warnings::look(&self.session).await
         {
             warnings = lost::warnings(
                 &look.fleet,
@@ -141,7 +122,7 @@ impl Resource for Stack {
                     .values()
                     .map(|volume| volume.pool.clone())
                     .collect();
-                super::protection::check_plan(
+                protection::check_plan(
                     &self.session,
                     &Unit::Stack(spec.name.clone()),
                     &spec.protection,
@@ -152,20 +133,19 @@ impl Resource for Stack {
             _ => Diagnostics::new(),
         };
         if let Ok(spec) = model::declared(config).spec() {
-            diagnostics.extend(super::standby::check_stack(&self.session, &spec).await);
+            diagnostics.extend(standby::check_stack(&self.session, &spec).await);
         }
-        diagnostics
-            .extend(super::standby::warnings(&self.session, Unit::Stack, config, prior).await);
+        diagnostics.extend(standby::warnings(&self.session, Unit::Stack, config, prior).await);
         let unit = prior
             .attr("name")
             .as_str()
             .map(str::to_owned)
             .map(Unit::Stack);
         let members = [prior.attr("member"), config.attr("member")];
-        diagnostics.extend(super::interruptions::of_move(&self.session, unit, members).await);
+        diagnostics.extend(interruptions::of_move(&self.session, unit, members).await);
         diagnostics.extend(diagnose::warnings(&warnings));
         if prior.is_null() {
-            diagnostics.extend(super::creates::check(&self.session, Unit::Stack, config).await);
+            diagnostics.extend(creates::check(&self.session, Unit::Stack, config).await);
         }
         if self.session.first_plan.has_ended() {
             return diagnostics;
@@ -178,7 +158,7 @@ impl Resource for Stack {
 
     async fn create(&self, request: CreateRequest, call: &Call) -> Applied {
         let name = name_of(&request.planned).to_owned();
-        let created = match self.cluster_to_write(&[]).await {
+        let created = match self.session.cluster_to_write(None).await {
             Ok(cluster) => {
                 let mut applied = change::create(&cluster, request, call).await;
                 applied.diagnostics.extend(self.session.notices(&cluster));
@@ -191,29 +171,17 @@ impl Resource for Stack {
 
     async fn read(&self, request: ReadRequest, _call: &Call) -> ReadState {
         self.session.in_state.add(Unit::Stack, &request.current);
-        let mut read = ReadState {
-            state: request.current,
-            private: request.private,
-            diagnostics: Diagnostics::new(),
-        };
-        match self
-            .session
-            .expected_cluster(Private::read(&read.private).cluster())
-        {
-            Ok(cluster) => {
-                match self.session.look(&cluster).await {
-                    Ok(look) => observe(&cluster, &look, &mut read),
-                    Err(error) => {
-                        let failed =
-                            diagnose::stack::failed("Reading", name_of(&read.state), &error);
-                        read.diagnostics.push(failed);
-                    }
+        let mut read = ReadState::from(request);
+        let kept = Private::read(&read.private).cluster();
+        if let Some(cluster) = self.session.cluster_to_read(kept, &mut read) {
+            match self.session.look(&cluster).await {
+                Ok(look) => observe(&cluster, &look, &mut read),
+                Err(error) => {
+                    let failed = diagnose::stack::failed("Reading", name_of(&read.state), &error);
+                    read.diagnostics.push(failed);
                 }
-                read.diagnostics.extend(self.session.notices(&cluster));
             }
-            // The provider block has unknown values, so skip the refresh. The stack's apps already warn about that.
-            Err(NoCluster::NotKnownYet) => {}
-            Err(none) => read.diagnostics.push(none.diagnostic()),
+            read.diagnostics.extend(self.session.notices(&cluster));
         }
         read
     }
@@ -224,7 +192,8 @@ impl Resource for Stack {
             let private = Private::on(Private::read(&request.private).cluster());
             return Applied::new(request.planned).private(private.write());
         }
-        match self.cluster_to_write(&request.private).await {
+        let kept = Private::read(&request.private).cluster();
+        match self.session.cluster_to_write(kept).await {
             Ok(cluster) => {
                 let refusals = lost_volumes::refusals(
                     &self.session,
@@ -243,7 +212,8 @@ impl Resource for Stack {
     }
 
     async fn delete(&self, request: DeleteRequest, call: &Call) -> Applied {
-        match self.cluster_to_write(&request.private).await {
+        let kept = Private::read(&request.private).cluster();
+        match self.session.cluster_to_write(kept).await {
             Ok(cluster) => {
                 change::delete(&self.deposed, &self.unfinished, &cluster, request, call).await
             }
@@ -252,15 +222,7 @@ impl Resource for Stack {
     }
 
     async fn import(&self, request: ImportRequest, _call: &Call) -> Imported {
-        let (state, diagnostics) = match self.import_entry(&request.id).await {
-            Ok(state) => (state, Diagnostics::new()),
-            Err(diagnostics) => (Value::Null, diagnostics),
-        };
-        Imported {
-            state,
-            private: Vec::new(),
-            diagnostics,
-        }
+        Imported::new(self.import_entry(&request.id).await)
     }
 }
 

@@ -2,14 +2,15 @@
 
 mod json;
 
-use super::Result;
 use super::app::App;
+use super::conceal::{KnownSecrets, conceal_places};
+use super::context::dotenv::{self, Format, Pair};
+use super::context::interpolate::Scope;
 use super::context::{Context, entries, last_wins};
-use super::dotenv::{self, Format, Pair};
-use super::interpolate::Scope;
 use super::network;
-use super::secrets::{KnownSecrets, Program, conceal_places, is_secret};
+use super::secrets::{Program, is_secret};
 use super::variables::VariableKind;
+use crate::report::Result;
 use crate::yaml::{Fields, Node, Value};
 
 /// Returns the variables of a service. A key without a value inherits one from the shell or from `.env`.
@@ -56,7 +57,7 @@ fn read_file(app: &mut App<'_>, node: &Node, context: &mut Context<'_>) -> Resul
         fields.finish(&mut context.report);
     }
     let path = context.value(path.ok_or_else(|| node.error("The entry has no `path`."))?)?;
-    let file = context.folder.join(&path);
+    let file = context.options.folder().join(&path);
     if context.is_exhausted() {
         return Ok(Vec::new());
     } else if file.exists() {

@@ -1,15 +1,17 @@
 //! Runs the steps over all services, and puts the apps into a stack.
 
-use super::app::{App, host_label};
+use super::app::App;
 use super::context::Context;
+use super::label::host_label;
+use super::options::Layout;
 use super::stack::{self, Stack};
 use super::variables::VariableKind;
 use super::{
-    Layout, Result, dependencies, devices, health, isolation, jobs, limits, network, ports,
+    dependencies, devices, health, isolation, jobs, joint_stack, limits, network, ports,
     privileges, process, protection, routes, select, settings, storage,
 };
 use crate::hcl::{Block, Expr, Names, identifier};
-use crate::report::Location;
+use crate::report::{Location, Result};
 use crate::yaml::{Fields, Node};
 
 /// Returns the blocks of `main.tf`.
@@ -26,15 +28,14 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
     }
     // The loader has read the name.
     fields.take("name");
-    let name = context.project.clone();
+    let name = context.project.name.clone();
     if context.options.layout == Layout::Shared {
-        context.namespace = Some(name.clone());
         context.variables.set_prefix(context.qualify(""));
     }
     routes::publish_entry_points(services, context);
     let selection = select::select(services, context)?;
     let mut apps = name_apps(&name, &selection.services, context);
-    network::avoid_taken(&mut apps, context);
+    network::avoid_taken(&mut apps, routes::has_proxy(context), context);
     jobs::choose(&mut apps, services, context);
 
     // The secrets come first, so that all later steps know which variables are secret.
@@ -55,7 +56,7 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
         || context.joint_stack().is_some()
         || !routes.is_empty()
         || apps.iter().any(isolation::is_internal);
-    let stack = has_stack.then(|| stack::address(context));
+    let stack = has_stack.then(|| joint_stack::address(context));
     let mut topology = network::convert(
         &mut apps,
         stack.as_deref(),
@@ -75,7 +76,7 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
     storage::report_first_start(&apps, context);
     let mut protection = protection::attributes(&apps, context);
     // A restricted route leads to the workload's address on the bridge.
-    context.exports.needs.prevents_isolation =
+    context.output.exports.needs.prevents_isolation =
         routes.has_restricted() || apps.iter().any(isolation::has_own_card);
     if has_stack {
         blocks.extend(convert_stack(
@@ -162,11 +163,11 @@ fn convert_stack(
         .as_ref()
         .filter(|_| joint.is_none())
         .map(|location| member(location, context));
-    let is_open = context.exports.needs.prevents_isolation
+    let is_open = context.output.exports.needs.prevents_isolation
         || joint.is_some_and(|joint| joint.opened_by.is_some());
     let stack = Stack {
         name: context.stack_name().to_owned(),
-        projects: vec![context.project.clone()],
+        projects: vec![context.project.name.clone()],
         member_setting,
         addresses: if is_open {
             None
@@ -179,7 +180,7 @@ fn convert_stack(
     let Some(joint) = joint else {
         return Some(stack.into_block(member));
     };
-    stack.join(joint, context);
+    joint_stack::join(stack, joint, context);
     None
 }
 

@@ -4,13 +4,16 @@ use std::collections::{BTreeMap, HashMap};
 use std::fs;
 use std::path::Path;
 
+use super::cache::Cache;
 use super::context::Context;
+use super::exports::Exports;
+use super::facts::Index;
 use super::grouping::{Grouping, Project};
-use super::load::{self, Cache};
-use super::neighbours::{Exports, Index, Neighbours};
+use super::neighbours::Neighbours;
+use super::options::{Layout, Options};
 use super::output_folder::{self, OutputFolder};
 use super::stack::Stack;
-use super::{Layout, Options, project, storage};
+use super::{load, project, storage};
 use crate::report::{Diagnostic, Location, Report};
 use crate::{Conversion, FileCopy, TfFile, hcl};
 
@@ -110,19 +113,21 @@ fn convert_project(options: &Options, neighbours: &Neighbours, cache: &mut Cache
     };
     let (document, _) = load::document(&mut context, cache);
     let blocks = document.map(|document| project::convert(&document, &mut context));
+    let namespace = context.namespace().map(str::to_owned);
     let mut report = context.report;
     let blocks = blocks
         .and_then(|blocks| report.ok(blocks))
         .unwrap_or_default();
     let secrets = context.variables.secrets();
     let variables = context.variables.into_blocks(&mut report);
-    let files = match &context.namespace {
+    let files = match &namespace {
         _ if report.has_errors() => Vec::new(),
         Some(name) => {
             let blocks = Vec::from_iter(variables.into_iter().chain(blocks));
             let mut file = hcl::file(&format!("{name}.tf"), &blocks);
             let out = options.out.as_deref().unwrap_or(Path::new("."));
-            file.text += &output_folder::comments(name, &options.file, out, &context.exports);
+            file.text +=
+                &output_folder::comments(name, &options.file, out, &context.output.exports);
             vec![file]
         }
         None => {
@@ -133,21 +138,22 @@ fn convert_project(options: &Options, neighbours: &Neighbours, cache: &mut Cache
         }
     };
     let copies = context
+        .output
         .copies
         .into_iter()
         .map(|(path, content)| FileCopy { path, content })
         .collect();
     Attempt {
-        name: context.project,
+        name: context.project.name,
         conversion: Conversion {
             files,
             copies,
             updates: Vec::new(),
             secrets,
-            images: context.images,
+            images: context.output.images,
             report,
         },
-        exports: context.exports,
+        exports: context.output.exports,
     }
 }
 

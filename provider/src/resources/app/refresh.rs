@@ -16,20 +16,17 @@ use reconcile::{image, rollout};
 use tfplugin::{Diagnostic, Diagnostics, ReadRequest, ReadState, Value};
 
 use super::private::Private;
-use super::{App, agent, import, model, state};
+use super::{App, import, model, state};
 use crate::diagnose::{self, UnresponsiveReason};
 use crate::image_cache::LookupResult;
 use crate::resources::private_state::cluster_in_fields;
+use crate::resources::warnings::agent;
 use crate::session::NoCluster;
 
 impl App {
     pub(super) async fn refresh(&self, request: ReadRequest) -> ReadState {
         let _running = self.planned.activity.begin();
-        let mut read = ReadState {
-            state: request.current,
-            private: request.private,
-            diagnostics: Diagnostics::new(),
-        };
+        let mut read = ReadState::from(request);
         let cluster = match self
             .session
             .expected_cluster(cluster_in_fields(&read.private))
@@ -166,9 +163,6 @@ impl App {
             && let Some(digest) = &published.image.digest
         {
             read.state.set_attr("image_digest", digest.as_str());
-        }
-        if !entry.is_locked() {
-            read.state.set_attr("executor", entry.executor.as_str());
         }
         let unhealthy = entry
             .spec

@@ -6,13 +6,14 @@ use domain_spec::app::declared::SpecError;
 use domain_spec::bridge_name;
 use domain_spec::private_network::{DeclaredNetwork, NetworkSpec};
 use domain_workloads::networking::tunnels;
+use incus::KnownCluster;
 use reconcile::cluster::Cluster;
 use reconcile::error::Error;
 use reconcile::snapshot::Snapshot;
 use serde::{Deserialize, Serialize};
 use tfplugin::{ReadState, Value};
 
-use crate::given::{text, whole};
+use crate::given::fields;
 use crate::resources::private_state::PinnedCluster;
 
 #[derive(Default, Serialize, Deserialize)]
@@ -24,6 +25,10 @@ pub(super) struct Private {
 }
 
 impl Private {
+    pub(super) fn cluster(&self) -> Option<KnownCluster> {
+        self.cluster.as_ref()?.known()
+    }
+
     pub(super) fn read(bytes: &[u8]) -> Self {
         serde_json::from_slice(bytes).unwrap_or_default()
     }
@@ -35,12 +40,7 @@ impl Private {
 }
 
 pub(super) fn spec(object: &Value) -> Result<NetworkSpec, SpecError> {
-    DeclaredNetwork {
-        name: text(object.attr("name")),
-        cidr: text(object.attr("cidr")),
-        mtu: whole(object.attr("mtu")),
-    }
-    .spec()
+    fields::<DeclaredNetwork>(object).spec()
 }
 
 pub(super) fn name_of(object: &Value) -> &str {

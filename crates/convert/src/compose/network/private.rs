@@ -2,15 +2,13 @@
 
 use std::collections::HashMap;
 
-use super::Existing;
-use super::names::Rank;
-use crate::compose::app::{App, host_label};
+use crate::compose::app::App;
 use crate::compose::context::Context;
+use crate::compose::existing::PROXY;
+use crate::compose::facts::host_names::Rank;
+use crate::compose::label::host_label;
 use crate::hcl::{Block, Expr, Names, Object};
 use crate::report::Location;
-
-/// The name of the proxy's app, and of the network on which it reaches its sites.
-pub(in crate::compose) const PROXY: &str = "proxy";
 
 /// The fact that a project is on a private network. The value is the network's name in Docker.
 const NETWORK: &str = "network";
@@ -42,8 +40,13 @@ impl PrivateNetworks {
             .entry(docker_name.to_owned())
             .or_insert_with(|| {
                 let name = free_name(docker_name, &mut self.names, context);
-                context.exports.publish(NETWORK, &name, docker_name);
-                context.exports.needs.private_networks.insert(name.clone());
+                context.output.exports.publish(NETWORK, &name, docker_name);
+                context
+                    .output
+                    .exports
+                    .needs
+                    .private_networks
+                    .insert(name.clone());
                 declare(name, context)
             });
         let mut joined = match app.body.get("private_networks").map(|one| &one.value) {
@@ -57,7 +60,10 @@ impl PrivateNetworks {
             .set("private_networks", Expr::List(joined))
             .origin(location);
         let key = format!("{}/{}", network.name, app.name);
-        context.exports.publish(Rank::App.fact(), &key, &app.name);
+        context
+            .output
+            .exports
+            .publish(Rank::App.fact(), &key, &app.name);
         network.clone()
     }
 }
@@ -84,7 +90,7 @@ fn earlier_name(wanted: &str, docker_name: &str, context: &Context<'_>) -> Optio
 }
 
 fn declare(name: String, context: &mut Context<'_>) -> PrivateNetwork {
-    let existing = Existing::of(context);
+    let existing = &context.neighbours.existing;
     let label = existing.network_label(&name).map(str::to_owned).unwrap_or_else(|| {
         let mut label = name.replace('-', "_");
         if label.starts_with(|letter: char| letter.is_ascii_digit()) {
@@ -96,7 +102,7 @@ fn declare(name: String, context: &mut Context<'_>) -> PrivateNetwork {
         let body = Object::default().with("name", name.as_str());
         let mut block = Block::new("resource", &["homelab_private_network", &label], body);
         block.comments.push("The apps of this network reach each other by name, on any port and from any member.".to_owned());
-        context.exports.file(&format!("network_{label}.tf"), vec![block]);
+        context.output.exports.file(&format!("network_{label}.tf"), vec![block]);
         label
     });
     PrivateNetwork {

@@ -4,7 +4,8 @@ use super::site::Site;
 use super::{Protection, proxy};
 use crate::compose::app::App;
 use crate::compose::context::Context;
-use crate::compose::network::{PROXY, PrivateNetworks};
+use crate::compose::existing::PROXY;
+use crate::compose::network::PrivateNetworks;
 use crate::compose::text::{HIDDEN, Text};
 use crate::hcl::{Block, Expr, Object};
 use crate::report::Location;
@@ -28,7 +29,7 @@ impl Sites {
                 .report
                 .warn(&site.location, taken(&site.name, &other.value));
         }
-        context.exports.publish(SITE, &site.name, &app.name);
+        context.output.exports.publish(SITE, &site.name, &app.name);
         let network = networks.join(app, PROXY, &site.location, context);
         let endpoint = [vec![format!("{}:", app.name).into()], site.port.pieces()].concat();
         let mut route = Object::default()

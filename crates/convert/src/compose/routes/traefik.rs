@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 
 use super::{Protection, Route};
+use crate::compose::context::dotenv::Pair;
 use crate::compose::context::{Context, entries};
-use crate::compose::dotenv::Pair;
 use crate::compose::text::Text;
 use crate::yaml::Node;
 
@@ -37,7 +37,10 @@ pub(in crate::compose) fn publish_entry_points(services: &Node, context: &mut Co
                 && option.contains("entrypoints")
                 && !list.split(',').all(is_harmless)
             {
-                context.exports.publish(ENTRY_POINT.0, ENTRY_POINT.1, "");
+                context
+                    .output
+                    .exports
+                    .publish(ENTRY_POINT.0, ENTRY_POINT.1, "");
             }
         }
     }

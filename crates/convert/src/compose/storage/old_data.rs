@@ -5,7 +5,6 @@ use super::parse::{Mount, Source};
 use super::places::place;
 use crate::compose::app::App;
 use crate::compose::context::Context;
-use crate::compose::network::Existing;
 use crate::report::Location;
 
 /// `volume` is its name in Incus.
@@ -22,7 +21,7 @@ pub(super) fn report(
             || shared
                 .filled_by
                 .as_ref()
-                .is_some_and(|project| *project != context.project)
+                .is_some_and(|project| *project != context.project.name)
             || mount.subpath.is_some() && matches!(mount.source, Source::Path(_))
     });
     let (location, target) = (&mount.location, &mount.target);
@@ -50,7 +49,7 @@ pub(super) fn report(
 pub(in crate::compose) fn report_first_start(apps: &[App<'_>], context: &mut Context<'_>) {
     let is_new = context
         .joint_stack()
-        .is_none_or(|joint| !Existing::of(context).stacks.contains_key(&joint.name));
+        .is_none_or(|joint| !context.neighbours.existing.stacks.contains_key(&joint.name));
     for app in apps
         .iter()
         .filter(|app| !app.is_job() && app.body.get("volumes").is_some())
@@ -79,8 +78,8 @@ fn source(mount: &Mount, context: &Context<'_>) -> Option<String> {
             // The converter may have renamed the project.
             if mount.volume.as_ref()?.has_default_name {
                 name.replace_range(
-                    ..context.compose_name.len(),
-                    context.name_variable.as_ref()?,
+                    ..context.project.compose_name.len(),
+                    context.project.name_variable.as_ref()?,
                 );
             }
             let subpath = mount.subpath.as_deref().unwrap_or_default();

@@ -57,7 +57,10 @@ pub(crate) struct FirewallMonitor(watch::Sender<Option<Observed>>);
 impl FirewallMonitor {
     pub(crate) fn update(&self, cluster: &Cluster, view: &FleetView<'_>, pass: &Pass) {
         let isolated = isolated_workloads(view, None).remove(&pass.own.member);
-        let all = view.apps.values().flat_map(|seen| &seen.workloads);
+        let all = view
+            .apps
+            .values()
+            .flat_map(|observation| &observation.workloads);
         let here = all.filter(|one| one.member == pass.own.member && one.status == Status::Running);
         self.0.send_replace(Some(Observed {
             cluster: cluster.clone(),

@@ -62,13 +62,13 @@ impl LogTimes {
             project => format!("{project}_"),
         };
         let mut segments = BTreeMap::new();
-        for seen in view.apps.values() {
-            for Workload { name, .. } in seen
+        for observation in view.apps.values() {
+            for Workload { name, .. } in observation
                 .workloads
                 .iter()
                 .filter(|one| one.member == pass.own.member && one.status == Status::Running)
             {
-                segments.extend(seen.kept_logs.get(name).map(|segment| {
+                segments.extend(observation.kept_logs.get(name).map(|segment| {
                     (
                         name.clone(),
                         format!("{MOUNT}/{prefix}{name}/{segment}").into(),

@@ -174,7 +174,7 @@ impl NetworkLeases {
         let lead = view.fleet.lead.as_ref().map(|lead| &lead.instance);
         let acting = agents.workloads.iter().find(|one| Some(&one.name) == lead);
         let all = view.apps.values().chain(view.jobs.values());
-        let all = all.flat_map(|seen| &seen.workloads);
+        let all = all.flat_map(|observation| &observation.workloads);
         let here = all.filter(|one| one.member == pass.own.member);
         let nics = agents.nics.get(&pass.own.name);
         self.observed.send_replace(Some(Observed {

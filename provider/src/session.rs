@@ -139,7 +139,7 @@ impl Session {
 
     /// Returns a snapshot of all apps. All resources share it, so more resources don't cause more requests.
     pub(crate) async fn look(&self, cluster: &Cluster) -> Result<Arc<Snapshot>, Arc<Error>> {
-        let of = |look: &Snapshot| Some(look.cluster.as_ref()?.certificate);
+        let of = |snapshot: &Snapshot| Some(snapshot.cluster.as_ref()?.certificate);
         read_cached(&self.look, cluster, || snapshot::read(cluster), of).await
     }
 

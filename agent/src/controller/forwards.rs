@@ -75,7 +75,7 @@ fn fingerprint(snapshot: &Snapshot) -> u64 {
     }
     for (app, record) in &snapshot.fleet.apps {
         let revision = record.entry.as_ref().map(|entry| entry.revision);
-        (app, revision, record.work_revision).hash(&mut hasher);
+        (app, revision, record.record_number).hash(&mut hasher);
     }
     hasher.finish()
 }

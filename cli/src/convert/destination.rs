@@ -15,7 +15,7 @@ use domain_spec::value::given::Given;
 use futures_util::{StreamExt as _, stream};
 use reconcile::cluster::Cluster;
 use reconcile::image;
-use reconcile::observe::facts::known;
+use reconcile::observe::facts;
 use tokio::time::{sleep, timeout};
 
 use crate::output::plain;
@@ -60,7 +60,7 @@ async fn fill(
 ) -> Result<(), Box<dyn Error>> {
     // The plan reads the same cache, so a registry counts each image once.
     let cluster = &crate::fleet::cluster_of(project)?.with_image_cache(image::cache_folder());
-    let facts = timeout(CLUSTER_TIMEOUT, known_facts(cluster))
+    let facts = timeout(CLUSTER_TIMEOUT, facts::known(cluster))
         .await
         .or(Err("Incus doesn't answer"))??;
     let pool = facts.pools.get(&facts.storage_pool);

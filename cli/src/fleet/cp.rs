@@ -77,17 +77,17 @@ pub(super) async fn run(args: Cp) -> Result<String> {
         .into());
     }
     let cluster = args.connection.clone().cluster()?;
-    let look = snapshot::read(&cluster).await?;
+    let snapshot = snapshot::read(&cluster).await?;
     let selection = Selection {
         app: app.to_owned(),
         replica: args.replica.clone(),
     };
     // A stopped app may have no workload, and still mount shared volumes.
-    let workloads = if look.fleet.app(app).must_stay_off() {
-        selection.check(&cluster, &look)?;
-        selection.workloads(&look)
+    let workloads = if snapshot.fleet.app(app).must_stay_off() {
+        selection.check(&cluster, &snapshot)?;
+        selection.workloads(&snapshot)
     } else {
-        selection.existing(&cluster, &look)?
+        selection.existing(&cluster, &snapshot)?
     };
     if is_upload && workloads.len() > 1 {
         let advice = if args.replace {
@@ -97,7 +97,7 @@ pub(super) async fn run(args: Cp) -> Result<String> {
         };
         return Err(format!("app {app} has {} replicas. {advice}", workloads.len()).into());
     }
-    let mounts = Mounts::read(&cluster, &look, app, workloads.first()).await?;
+    let mounts = Mounts::read(&cluster, &snapshot, app, workloads.first()).await?;
     if !is_upload {
         let (remote, inner) = mounts.connect(path, MountAccess::Read).await?;
         let transfer = Transfer::scan(&remote, &inner, args.chown).await?;
@@ -122,8 +122,8 @@ pub(super) async fn run(args: Cp) -> Result<String> {
         }
         transfer.replaces_top = true;
         if disk.subpath.is_empty() {
-            let unit = look.fleet.unit_of(app);
-            return replace::run(&cluster, &look, &unit, disk.volume, &transfer, &args).await;
+            let unit = snapshot.fleet.unit_of(app);
+            return replace::run(&cluster, &snapshot, &unit, disk.volume, &transfer, &args).await;
         }
         let (remote, inner) = mounts.connect(path, MountAccess::Fill).await?;
         subfolder::check_empty(&remote, &inner, &args).await?;
@@ -141,7 +141,7 @@ pub(super) async fn run(args: Cp) -> Result<String> {
     }
     let mut lines = copied?;
     after?;
-    let keeps_disk = look
+    let keeps_disk = snapshot
         .fleet
         .app(app)
         .spec()

@@ -124,10 +124,13 @@ pub(super) async fn confirm(args: FenceConfirm) -> Result<String> {
     let mut disks = Vec::new();
     for (app, name, fate) in Outlook::of(&snapshot.view(&cluster.project), member).workloads {
         if matches!(fate, Fate::FailsOver { .. }) {
-            let seen = snapshot.app(&app);
-            disks.extend(root_disk::warnings(&snapshot.fleet, &app, &seen, |one| {
-                one.name == name
-            }));
+            let observation = snapshot.app(&app);
+            disks.extend(root_disk::warnings(
+                &snapshot.fleet,
+                &app,
+                &observation,
+                |one| one.name == name,
+            ));
         }
         match fate {
             Fate::RestartsWhenFenced(to) => lines.push(format!("  {name} {}", Fate::Restarts(to))),

@@ -94,29 +94,29 @@ pub(super) async fn run(logs: Logs) -> Result<ExitCode> {
 
 async fn print(logs: Logs) -> Result<ExitCode> {
     let cluster = logs.connection.clone().cluster()?;
-    let mut look = snapshot::read_basic(&cluster).await?;
+    let mut snapshot = snapshot::read_basic(&cluster).await?;
     if let Unit::App(name) = logs.apps.unit()
-        && look.fleet.has_job(&name)
+        && snapshot.fleet.has_job(&name)
     {
         return print_job(&logs, &cluster, &name).await;
     }
-    let apps = super::apps::resolve(&cluster, &look.fleet, &logs.apps.unit())?;
+    let apps = super::apps::resolve(&cluster, &snapshot.fleet, &logs.apps.unit())?;
     let selections = Vec::from_iter(apps.iter().map(|app| Selection {
         app: app.clone(),
         replica: logs.replica.clone(),
     }));
     for selection in &selections {
-        selection.check(&cluster, &look)?;
+        selection.check(&cluster, &snapshot)?;
     }
     let mut printer = Printer::new(logs.timestamps);
     let mut sources = Sources::new(&cluster, selections.clone(), logs.force);
-    sources.refresh(&look).await;
-    let failed = sources.failed_outputs(&look);
+    sources.refresh(&snapshot).await;
+    let failed = sources.failed_outputs(&snapshot);
     if let ([only], false, []) = (&selections[..], logs.follow, &failed[..]) {
-        only.existing(&cluster, &look)?;
+        only.existing(&cluster, &snapshot)?;
     }
     if logs.timestamps || logs.since.is_some() {
-        sources.note_missing_times(&look);
+        sources.note_missing_times(&snapshot);
     }
     let mut entries = sources.read(!logs.follow).await;
     entries.extend(failed);
@@ -136,7 +136,7 @@ async fn print(logs: Logs) -> Result<ExitCode> {
     }
     while apps
         .iter()
-        .any(|app| look.fleet.app(app).progress() != Progress::Gone)
+        .any(|app| snapshot.fleet.app(app).progress() != Progress::Gone)
     {
         for _ in 0..READS_PER_REFRESH {
             tokio::time::sleep(READ_INTERVAL).await;
@@ -149,10 +149,10 @@ async fn print(logs: Logs) -> Result<ExitCode> {
             )?;
         }
         match snapshot::read_basic(&cluster).await {
-            Ok(new) => look = new,
+            Ok(new) => snapshot = new,
             Err(error) => sources.note(format!("{error}. Trying again.")),
         }
-        sources.refresh(&look).await;
+        sources.refresh(&snapshot).await;
     }
     sources.note(format!("app {} was destroyed.", apps.join(", ")));
     Ok(ExitCode::SUCCESS)

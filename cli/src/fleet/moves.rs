@@ -121,7 +121,7 @@ pub(super) async fn run(args: Move) -> Result<String> {
                     if !site
                         .apps
                         .iter()
-                        .flat_map(|(_, seen)| &seen.workloads)
+                        .flat_map(|(_, observation)| &observation.workloads)
                         .any(|one| one.place.key() == *key) =>
                 {
                     Err(format!("{unit} has no workload for replica {key:?}").into())

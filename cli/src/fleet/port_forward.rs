@@ -57,9 +57,9 @@ pub(super) async fn run(
     }: PortForward,
 ) -> Result<ExitCode> {
     let cluster = connection.cluster()?;
-    let look = snapshot::read_basic(&cluster).await?;
-    let workload = selection.running(&cluster, &look)?.name;
-    if !look
+    let snapshot = snapshot::read_basic(&cluster).await?;
+    let workload = selection.running(&cluster, &snapshot)?.name;
+    if !snapshot
         .server
         .api_extensions
         .iter()
@@ -120,8 +120,8 @@ impl Forwarder {
         if let Ok(stream) = open(&known).await {
             return Ok(stream);
         }
-        let look = snapshot::read_basic(cluster).await?;
-        let workload = self.selection.running(cluster, &look)?.name;
+        let snapshot = snapshot::read_basic(cluster).await?;
+        let workload = self.selection.running(cluster, &snapshot)?.name;
         replica::thawed(cluster, &workload).await?;
         self.workload.lock().await.clone_from(&workload);
         open(&workload).await.map_err(|error| {

@@ -109,32 +109,35 @@ fn resolve(
 
 async fn run(args: Power, action: Action, waits: bool) -> Result<String> {
     let (units, cluster) = (args.units(), args.connection.cluster()?);
-    let look = snapshot::read_basic(&cluster).await?;
+    let snapshot = snapshot::read_basic(&cluster).await?;
     match (action, &units[..]) {
-        (Action::Stop, [Unit::App(name)]) if look.fleet.has_job(name) => {
+        (Action::Stop, [Unit::App(name)]) if snapshot.fleet.has_job(name) => {
             return super::run::stop(&cluster, name).await;
         }
         (Action::Start, [unit])
-            if unit.apps(&look.fleet).is_empty()
-                && first_stop::end(&cluster, &look.fleet, unit).await? =>
+            if unit.apps(&snapshot.fleet).is_empty()
+                && first_stop::end(&cluster, &snapshot.fleet, unit).await? =>
         {
             return Ok(format!("The {unit} will start when an apply creates it."));
         }
         _ => {}
     }
-    let mut apps = resolve(&cluster, &look.fleet, &units, action)?;
+    let mut apps = resolve(&cluster, &snapshot.fleet, &units, action)?;
     let context = interruptible(&cluster, TIMEOUT);
-    let runs = |app: &String| !look.fleet.app(app).must_stay_off();
+    let runs = |app: &String| !snapshot.fleet.app(app).must_stay_off();
     match action {
         // An app may need those that were created before it.
         Action::Stop => apps.reverse(),
         Action::Restart if apps.iter().any(runs) => apps.retain(runs),
         Action::Restart | Action::Start => {}
     }
-    let mut refusals = Vec::from_iter(
-        apps.iter()
-            .filter_map(|app| Some(power::plan(&context, &look, app, action).err()?.describe())),
-    );
+    let mut refusals = Vec::from_iter(apps.iter().filter_map(|app| {
+        Some(
+            power::plan(&context, &snapshot, app, action)
+                .err()?
+                .describe(),
+        )
+    }));
     refusals.dedup();
     if !refusals.is_empty() {
         return Err(format!("{}. Nothing was changed", refusals.join("; ")).into());
@@ -146,20 +149,24 @@ async fn run(args: Power, action: Action, waits: bool) -> Result<String> {
     };
     let siblings = BTreeSet::from_iter(
         apps.iter()
-            .flat_map(|app| look.fleet.unit_of(app).apps(&look.fleet)),
+            .flat_map(|app| snapshot.fleet.unit_of(app).apps(&snapshot.fleet)),
     );
     for other in siblings.into_iter().filter(|other| {
-        action != Action::Stop && look.fleet.app(other).stopped().is_some() && !apps.contains(other)
+        action != Action::Stop
+            && snapshot.fleet.app(other).stopped().is_some()
+            && !apps.contains(other)
     }) {
         text::print([format!("App {other} of the same stack stays stopped.")])?;
     }
-    for line in
-        domain_workloads::power::interruption::of_power(&look.view(&cluster.project), &apps, action)
-    {
+    for line in domain_workloads::power::interruption::of_power(
+        &snapshot.view(&cluster.project),
+        &apps,
+        action,
+    ) {
         text::print([line])?;
     }
     for owner in apps.iter().filter(|_| action != Action::Start) {
-        for (client, _) in look
+        for (client, _) in snapshot
             .fleet
             .network_clients(owner)
             .filter(|(client, _)| runs(client) && !apps.contains(client))
@@ -185,13 +192,13 @@ async fn run(args: Power, action: Action, waits: bool) -> Result<String> {
                 "No agent can restart app {app} now, so the command waits."
             )])?;
         }
-        let has_failed = matches!(look.fleet.app(app).progress(), Progress::Failed(_));
+        let has_failed = matches!(snapshot.fleet.app(app).progress(), Progress::Failed(_));
         let dropped = has_failed.then(|| {
             "Its last change has failed, and is no longer tried. The next plan shows it again."
                 .to_owned()
         });
-        let times = describe_waits(&look, app, action);
-        let offer = if waits && action == Action::Restart && look.fleet.agent().is_some() {
+        let times = describe_waits(&snapshot, app, action);
+        let offer = if waits && action == Action::Restart && snapshot.fleet.agent().is_some() {
             " With --no-wait, the agent does the waiting."
         } else {
             ""
@@ -219,7 +226,7 @@ async fn run(args: Power, action: Action, waits: bool) -> Result<String> {
     }
     for unit in &units {
         let has_any = |names: &[&String]| {
-            unit.apps(&look.fleet)
+            unit.apps(&snapshot.fleet)
                 .iter()
                 .any(|app| names.contains(&app))
         };
@@ -229,17 +236,17 @@ async fn run(args: Power, action: Action, waits: bool) -> Result<String> {
 }
 
 /// Names the settings that decide how long the command takes. Each sentence begins with a space.
-fn describe_waits(look: &Snapshot, app: &str, action: Action) -> String {
-    let (record, seen) = (look.fleet.app(app), look.app(app));
+fn describe_waits(snapshot: &Snapshot, app: &str, action: Action) -> String {
+    let (record, observation) = (snapshot.fleet.app(app), snapshot.app(app));
     let Some(spec) = record.spec() else {
         return String::new();
     };
-    let running = seen
+    let running = observation
         .workloads
         .iter()
         .filter(|one| action != Action::Start && one.status == Status::Running);
     let grace = running
-        .map(|one| grace_period(spec, &seen, one).period)
+        .map(|one| grace_period(spec, &observation, one).period)
         .max();
     let stop = grace.map(|period| {
         format!(

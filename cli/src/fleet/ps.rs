@@ -54,21 +54,21 @@ pub(super) struct Row<'a> {
 
 pub(super) async fn run(args: Ps) -> Result<String> {
     let cluster = args.connection.cluster()?;
-    let look = snapshot::read(&cluster).await?;
-    check_known(&cluster, &look.fleet, None)?;
+    let snapshot = snapshot::read(&cluster).await?;
+    check_known(&cluster, &snapshot.fleet, None)?;
     let only = args
         .stack
         .as_ref()
-        .map(|name| stack::apps_of(&look.fleet, name))
+        .map(|name| stack::apps_of(&snapshot.fleet, name))
         .transpose()?;
-    let (view, only) = (look.view(&cluster.project), only.as_deref());
+    let (view, only) = (snapshot.view(&cluster.project), only.as_deref());
     if let Some(shutdown) = domain_fleet::store::shutdown::current(&view) {
         let finding = shutdown.finding();
         super::logs::note(&format!("{}. {}", finding.summary, finding.help));
     }
     // The tables lack an app or a job whose revision is unreadable.
-    let revisions = look.fleet.unreadable_revisions.values();
-    for finding in revisions.cloned().chain(look.fleet.blocking_findings()) {
+    let revisions = snapshot.fleet.unreadable_revisions.values();
+    for finding in revisions.cloned().chain(snapshot.fleet.blocking_findings()) {
         super::logs::note(&format!("{}. Run `homelabctl status`.", finding.summary));
     }
     let jobs = jobs::rows(&view, args.stack.as_deref());
@@ -85,7 +85,7 @@ pub(super) async fn run(args: Ps) -> Result<String> {
         first = meter.apps(&[], &first).await;
         tokio::time::sleep(SAMPLE_TIME).await;
     }
-    let usage = meter.apps(&look.stored_volumes, &first).await;
+    let usage = meter.apps(&snapshot.stored_volumes, &first).await;
     let (status, sums) = (
         FleetStatus::new(&view, &report::for_apps(&view, only), String::new(), only),
         usage.by_app(),

@@ -24,30 +24,30 @@ pub(crate) struct Selection {
 
 impl Selection {
     /// Returns the current workload of each selected replica.
-    pub(super) fn workloads(&self, look: &Snapshot) -> Vec<Workload> {
-        let mut workloads = self.of_all_replicas(look);
+    pub(super) fn workloads(&self, snapshot: &Snapshot) -> Vec<Workload> {
+        let mut workloads = self.of_all_replicas(snapshot);
         workloads.retain(|one| self.replica.iter().all(|key| *key == one.place.key()));
         workloads
     }
 
     /// Like [`Self::workloads`], but fails if the selection is invalid or has no workload.
-    pub(super) fn existing(&self, cluster: &Cluster, look: &Snapshot) -> Result<Vec<Workload>> {
-        self.check(cluster, look)?;
-        let workloads = self.workloads(look);
+    pub(super) fn existing(&self, cluster: &Cluster, snapshot: &Snapshot) -> Result<Vec<Workload>> {
+        self.check(cluster, snapshot)?;
+        let workloads = self.workloads(snapshot);
         if workloads.is_empty() {
-            return Err(no_workload(&self.app, &look.fleet.app(&self.app)).into());
+            return Err(no_workload(&self.app, &snapshot.fleet.app(&self.app)).into());
         }
         Ok(workloads)
     }
 
     /// Returns the first selected workload that runs.
-    pub(super) fn running(&self, cluster: &Cluster, look: &Snapshot) -> Result<Workload> {
-        let (app, workloads) = (&self.app, self.existing(cluster, look)?);
+    pub(super) fn running(&self, cluster: &Cluster, snapshot: &Snapshot) -> Result<Workload> {
+        let (app, workloads) = (&self.app, self.existing(cluster, snapshot)?);
         let (name, status) = (&workloads[0].name, workloads[0].status.word());
         if let Some(workload) = workloads.iter().find(|one| one.status == Status::Running) {
             return Ok(workload.clone());
         }
-        let message = if look.fleet.app(app).stopped().is_some() {
+        let message = if snapshot.fleet.app(app).stopped().is_some() {
             format!("app {app} is stopped. Run `homelabctl start {app}` first")
         } else {
             format!(
@@ -58,10 +58,10 @@ impl Selection {
     }
 
     /// Fails if the app is unknown, runs in another project, or has no such replica.
-    pub(super) fn check(&self, cluster: &Cluster, look: &Snapshot) -> Result<()> {
+    pub(super) fn check(&self, cluster: &Cluster, snapshot: &Snapshot) -> Result<()> {
         let app = &self.app;
-        check_known(cluster, &look.fleet, Some(app))?;
-        let record = look.fleet.app(app);
+        check_known(cluster, &snapshot.fleet, Some(app))?;
+        let record = snapshot.fleet.app(app);
         let project = record
             .entry
             .as_ref()
@@ -75,20 +75,20 @@ impl Selection {
         let Some((wanted, spec)) = self.replica.as_ref().zip(record.spec()) else {
             return Ok(());
         };
-        let observation = look.app(app);
+        let observation = snapshot.app(app);
         let keys: Vec<String> = observation
             .places(spec.replicas)
             .map(|place| place.key())
             .collect();
-        if keys.contains(wanted) || !self.workloads(look).is_empty() {
+        if keys.contains(wanted) || !self.workloads(snapshot).is_empty() {
             return Ok(());
         }
         let keys = keys.join(", ");
         Err(format!("app {app} has no replica {wanted:?}. Its replicas are: {keys}").into())
     }
 
-    fn of_all_replicas(&self, look: &Snapshot) -> Vec<Workload> {
-        let (observation, record) = (look.app(&self.app), look.fleet.app(&self.app));
+    fn of_all_replicas(&self, snapshot: &Snapshot) -> Vec<Workload> {
+        let (observation, record) = (snapshot.app(&self.app), snapshot.fleet.app(&self.app));
         replica::current(&observation, &record)
             .into_iter()
             .cloned()
@@ -135,7 +135,7 @@ pub(super) fn explain(error: incus::Error, workload: &str) -> Box<dyn Error> {
 }
 
 fn no_workload(app: &str, record: &AppRecord) -> String {
-    match &record.work.failure {
+    match &record.rollout_record.failure {
         Some(failure) => format!(
             "app {app} has no workload to use. The app's last rollout failed: {}",
             failure.error

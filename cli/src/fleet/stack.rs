@@ -32,17 +32,17 @@ pub(super) fn apps_of<'a>(fleet: &'a Fleet, stack: &'a str) -> Result<Vec<&'a st
 }
 
 /// Builds the status report for a stack and its apps.
-pub(super) fn report(cluster: &Cluster, look: &Snapshot, stack: &str) -> Result<Report> {
-    let apps = apps_of(&look.fleet, stack)?;
-    let mut report = report::for_apps(&look.view(&cluster.project), Some(&apps));
+pub(super) fn report(cluster: &Cluster, snapshot: &Snapshot, stack: &str) -> Result<Report> {
+    let apps = apps_of(&snapshot.fleet, stack)?;
+    let mut report = report::for_apps(&snapshot.view(&cluster.project), Some(&apps));
     let problem = |what, help| Finding {
         summary: what,
         help,
         ..Finding::default()
     };
-    match apps::find(&look.fleet, stack, &cluster.project) {
+    match apps::find(&snapshot.fleet, stack, &cluster.project) {
         Ok(spec) => {
-            let steps = step::steps(spec, &look.stack(stack)).into_iter();
+            let steps = step::steps(spec, &snapshot.stack(stack)).into_iter();
             let what = format!("A volume of stack {stack} differs from its declaration");
             report.problems.extend(
                 steps.map(|step| problem(what.clone(), format!("Run `tofu apply` to {step}."))),

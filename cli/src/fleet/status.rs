@@ -19,7 +19,6 @@ use domain_spec::value::duration;
 use domain_spec::value::moment::Moment;
 use reconcile::cluster::Cluster;
 use reconcile::snapshot::Snapshot;
-use reconcile::status;
 use reconcile::usage::Meter;
 use status::FleetStatus;
 
@@ -79,16 +78,18 @@ pub(super) async fn run(args: Status) -> Result<ExitCode> {
         watch::run(&cluster, &args.scope, args.json, args.interval).await?;
         return Ok(ExitCode::SUCCESS);
     }
-    let look = status::read(&cluster).await.map_err(explain)?;
-    let mut reading = args.scope.select(&cluster, &look).await?;
-    let usage = reading.add_forecasts(&cluster, &look, &args.scope).await;
+    let snapshot = reconcile::status::read(&cluster).await.map_err(explain)?;
+    let mut reading = args.scope.select(&cluster, &snapshot).await?;
+    let usage = reading
+        .add_forecasts(&cluster, &snapshot, &args.scope)
+        .await;
     let mut parts = vec![if args.json {
         output::json(&reading.status)?
     } else {
         reading.text()
     }];
     if args.scope.app.is_some() && !args.json {
-        parts.extend(app::describe(&cluster, &look, &reading.status, &usage).await);
+        parts.extend(app::describe(&cluster, &snapshot, &reading.status, &usage).await);
     }
     writeln!(io::stdout(), "{}", parts.join("\n\n"))?;
     Ok(if reading.report.problems.is_empty() {
@@ -113,21 +114,25 @@ fn explain(error: reconcile::error::Error) -> Box<dyn std::error::Error> {
 
 impl Scope {
     /// Fails if the fleet doesn't have the app or the stack.
-    async fn select(&self, cluster: &Cluster, look: &Snapshot) -> Result<Reading> {
-        let (view, app) = (look.view(&cluster.project), self.app.as_deref());
+    async fn select(&self, cluster: &Cluster, snapshot: &Snapshot) -> Result<Reading> {
+        let (view, app) = (snapshot.view(&cluster.project), self.app.as_deref());
         let (mut report, subject, unit, apps) = match &self.stack {
             Some(stack) => (
-                stack::report(cluster, look, stack)?,
+                stack::report(cluster, snapshot, stack)?,
                 Some(format!("Stack {stack}")),
                 Some(Unit::Stack(stack.clone())),
                 Some(Vec::from_iter(
-                    look.fleet.apps_of(stack).map(|(app, _)| app),
+                    snapshot.fleet.apps_of(stack).map(|(app, _)| app),
                 )),
             ),
             None => {
-                super::check_app_or_job(cluster, &look.fleet, app)?;
+                super::check_app_or_job(cluster, &snapshot.fleet, app)?;
                 let unit = |app: &str| {
-                    let spec = look.fleet.apps.get(app).and_then(|record| record.spec());
+                    let spec = snapshot
+                        .fleet
+                        .apps
+                        .get(app)
+                        .and_then(|record| record.spec());
                     spec.map_or_else(|| Unit::App(app.to_owned()), Unit::of)
                 };
                 (
@@ -135,7 +140,7 @@ impl Scope {
                     app.map(|app| {
                         format!(
                             "{} {app}",
-                            if look.fleet.has_job(app) {
+                            if snapshot.fleet.has_job(app) {
                                 "Job"
                             } else {
                                 "App"
@@ -150,13 +155,13 @@ impl Scope {
         domain_protection::report::add(
             &mut report,
             &view,
-            &look.volume_findings(&cluster.project),
+            &snapshot.volume_findings(&cluster.project),
             unit.as_ref(),
         );
         let meter = Meter::new(cluster, &view, apps.as_deref());
         report
             .problems
-            .extend(Box::pin(meter.failed_pools(&look.stored_volumes)).await);
+            .extend(Box::pin(meter.failed_pools(&snapshot.stored_volumes)).await);
         if subject.is_none() {
             // The rest of the status is useful without them.
             let certificates = reconcile::trust::certificates(cluster)
@@ -164,7 +169,7 @@ impl Scope {
                 .unwrap_or_default();
             report
                 .notes
-                .extend(certificates.iter().filter_map(|one| one.check(look.at)));
+                .extend(certificates.iter().filter_map(|one| one.check(snapshot.at)));
         }
         let devices = self.devices().await;
         domain_devices::report::add(&mut report, &devices);
@@ -177,7 +182,7 @@ impl Scope {
         Ok(Reading {
             status,
             report,
-            at: look.at,
+            at: snapshot.at,
         })
     }
 
@@ -195,15 +200,20 @@ impl Scope {
 
 impl Reading {
     /// Measures the use of resources, which would be too much work for each read of `--watch`.
-    async fn add_forecasts(&mut self, cluster: &Cluster, look: &Snapshot, scope: &Scope) -> Usage {
+    async fn add_forecasts(
+        &mut self,
+        cluster: &Cluster,
+        snapshot: &Snapshot,
+        scope: &Scope,
+    ) -> Usage {
         let apps = Vec::from_iter(self.status.apps.iter().map(|app| app.name.as_str()));
         let only = scope
             .app
             .as_ref()
             .or(scope.stack.as_ref())
             .map(|_| &apps[..]);
-        let usage = Meter::new(cluster, &look.view(&cluster.project), only)
-            .all(&look.stored_volumes, &Usage::default())
+        let usage = Meter::new(cluster, &snapshot.view(&cluster.project), only)
+            .all(&snapshot.stored_volumes, &Usage::default())
             .await;
         let notes = forecast::notes(&usage);
         self.status.notes.extend(notes.iter().map(Into::into));

@@ -57,7 +57,9 @@ pub(crate) fn change(
 /// `StoreError::Refused` if this provider may not change the app, or if a workload is protected against deletion.
 pub(crate) async fn removal(cluster: &Cluster, record: &AppRecord, app: &str) -> Result<(), Error> {
     check_may_change(cluster, record, app)?;
-    let seen = observe::list(cluster).await?.of_app(app, &record.work);
+    let seen = observe::list(cluster)
+        .await?
+        .of_app(app, &record.rollout_record);
     entry::check_protected(&seen).map_err(|refusal| refused(app, refusal))
 }
 
@@ -77,8 +79,11 @@ fn check_strays(
     app: &str,
     adopts: &[String],
 ) -> Result<(), Error> {
-    let (highest, seen) = (record.entry.as_ref(), listing.of_app(app, &record.work));
-    let checked = entry::check_strays(highest, &seen.workloads, adopts);
+    let (highest, observation) = (
+        record.entry.as_ref(),
+        listing.of_app(app, &record.rollout_record),
+    );
+    let checked = entry::check_strays(highest, &observation.workloads, adopts);
     checked.map_err(|refusal| refused(app, refusal))
 }
 

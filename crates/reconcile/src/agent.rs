@@ -77,8 +77,11 @@ async fn execute(
     backoff: Duration,
 ) -> Result<(), String> {
     let (result, doing) = match task {
-        Task::Note { record, work } => (
-            note(context, &record, *work).await,
+        Task::Note {
+            record,
+            rollout_record,
+        } => (
+            note(context, &record, *rollout_record).await,
             "writing a rollout record".to_owned(),
         ),
         Task::Start { record, workloads } => (
@@ -91,11 +94,18 @@ async fn execute(
         }
         Task::Restart {
             record,
-            work,
+            rollout_record,
             workload,
             grace,
         } => (
-            Box::pin(restart::run(context, &record, *work, &workload, grace)).await,
+            Box::pin(restart::run(
+                context,
+                &record,
+                *rollout_record,
+                &workload,
+                grace,
+            ))
+            .await,
             format!("could not restart {workload}"),
         ),
         Task::Move { unit } => (
@@ -177,9 +187,17 @@ async fn execute(
     })
 }
 
-async fn note(context: &Context, record: &AppRecord, work: RolloutRecord) -> Result<(), Error> {
+async fn note(
+    context: &Context,
+    record: &AppRecord,
+    rollout_record: RolloutRecord,
+) -> Result<(), Error> {
     match record.spec() {
-        Some(spec) => Rollout::new(context, spec, record).record(work).await,
+        Some(spec) => {
+            Rollout::new(context, spec, record)
+                .record(rollout_record)
+                .await
+        }
         None => Ok(()),
     }
 }

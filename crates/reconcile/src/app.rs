@@ -158,7 +158,7 @@ pub async fn read_after_failure(cluster: &Cluster, app: &str, entry: Entry) -> A
         record = fleet.apps.get(app).cloned().unwrap_or(record);
     }
     App {
-        observation: listing.of_app(app, &record.work),
+        observation: listing.of_app(app, &record.rollout_record),
         record,
         ..App::default()
     }

@@ -42,7 +42,7 @@ pub async fn report(cluster: &Cluster, tofu_version: Option<String>) -> Result<R
         &snapshot.view(&cluster.project),
         &snapshot.volume_findings(&cluster.project),
     );
-    let mut seen = Observation {
+    let mut observation = Observation {
         bridges: bridges(cluster).await?,
         silent_endpoints: silent_endpoints(&snapshot).await,
         certificates: crate::trust::certificates(cluster).await?,
@@ -55,7 +55,7 @@ pub async fn report(cluster: &Cluster, tofu_version: Option<String>) -> Result<R
         ..Observation::default()
     };
     let settings = conflicting_settings(|key| snapshot.server.config.get(key).map(String::as_str));
-    seen.warnings.extend(
+    observation.warnings.extend(
         settings
             .into_iter()
             .map(|(setting, value)| setting.warning(value)),
@@ -74,11 +74,11 @@ pub async fn report(cluster: &Cluster, tofu_version: Option<String>) -> Result<R
     .await;
     for (name, machine) in names.into_iter().zip(machines) {
         match machine.unwrap_or_else(|_| Err(Error::refused("it doesn't answer".to_owned()))) {
-            Ok(machine) => seen.machines.push(machine),
-            Err(error) => seen.unreadable.extend([(name, error.describe())]),
+            Ok(machine) => observation.machines.push(machine),
+            Err(error) => observation.unreadable.extend([(name, error.describe())]),
         }
     }
-    let mut report = doctor::report(&seen, &snapshot.fleet, &facts);
+    let mut report = doctor::report(&observation, &snapshot.fleet, &facts);
     report
         .problems
         .extend(probe::findings(&snapshot.view(&cluster.project), None));

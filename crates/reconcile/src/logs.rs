@@ -40,12 +40,12 @@ pub struct Segment {
 /// Lists the segments in the folders of `workloads`, by place and generation.
 pub async fn segments(
     cluster: &Cluster,
-    seen: &Observation,
+    observation: &Observation,
     workloads: &[&Workload],
 ) -> Result<Vec<Segment>, Error> {
     let mut found = BTreeMap::new();
     for workload in workloads {
-        let Some(own) = seen.kept_logs.get(&workload.name) else {
+        let Some(own) = observation.kept_logs.get(&workload.name) else {
             continue;
         };
         let names = match cluster
@@ -120,14 +120,22 @@ pub async fn folder(cluster: &Cluster, workload: &str) -> Result<Option<String>,
 pub async fn last_crash(
     cluster: &Cluster,
     record: &AppRecord,
-    seen: &Observation,
+    observation: &Observation,
 ) -> Result<Option<(Crash, String)>, Error> {
-    let current = unrepaired_crash(cluster, record, seen).await?;
-    let Some(mut crash) = current.clone().or_else(|| record.work.crashes.last.clone()) else {
+    let current = unrepaired_crash(cluster, record, observation).await?;
+    let Some(mut crash) = current
+        .clone()
+        .or_else(|| record.rollout_record.crashes.last.clone())
+    else {
         return Ok(None);
     };
-    let here = Vec::from_iter(seen.workloads.iter().filter(|one| one.place == crash.place));
-    let output = match segments(cluster, seen, &here)
+    let here = Vec::from_iter(
+        observation
+            .workloads
+            .iter()
+            .filter(|one| one.place == crash.place),
+    );
+    let output = match segments(cluster, observation, &here)
         .await?
         .iter()
         .find(|one| one.generation == crash.generation)
@@ -161,10 +169,22 @@ pub async fn last_crash(
 async fn unrepaired_crash(
     cluster: &Cluster,
     record: &AppRecord,
-    seen: &Observation,
+    observation: &Observation,
 ) -> Result<Option<Crash>, Error> {
-    let crash = |workload, exit| Crash::of(workload, seen, &record.work, exit, clock::now());
-    let Some(workload) = seen.workloads.iter().find(|one| crash(one, None).is_some()) else {
+    let crash = |workload, exit| {
+        Crash::of(
+            workload,
+            observation,
+            &record.rollout_record,
+            exit,
+            clock::now(),
+        )
+    };
+    let Some(workload) = observation
+        .workloads
+        .iter()
+        .find(|one| crash(one, None).is_some())
+    else {
         return Ok(None);
     };
     Ok(crash(

@@ -122,15 +122,15 @@ pub(crate) async fn known_list(cluster: &Cluster) -> Result<Arc<Listing>, Error>
 
 impl Listing {
     /// Returns the part of the listing that concerns one app.
-    pub fn of_app(&self, app: &str, work: &RolloutRecord) -> Observation {
+    pub fn of_app(&self, app: &str, rollout_record: &RolloutRecord) -> Observation {
         let index = self.index.get_or_init(|| Index::new(&self.instances));
-        let mut observation = index.of_app(app, &self.instances, &self.members, work);
+        let mut observation = index.of_app(app, &self.instances, &self.members, rollout_record);
         if observation.disputes.is_empty() {
             let with_volume = |name: &String| {
                 let (device, _) = self.devices.get(name)?.iter().find(|(device, settings)| {
                     let source = settings.get("pool").and(settings.get("source"));
                     source.is_some_and(|source| {
-                        let mut places = work.slots.keys();
+                        let mut places = rollout_record.slots.keys();
                         places
                             .any(|place| is_volume_name(app, place, device, split_source(source).0))
                     })
@@ -178,11 +178,11 @@ impl Listing {
         &self,
         spec: &AppSpec,
         secrets: Option<&Secrets>,
-        seen: &Observation,
+        observation: &Observation,
     ) -> BTreeMap<String, observation::edits::Edits> {
         let index = self.index.get_or_init(|| Index::new(&self.instances));
         let configs = index.configs(&spec.name, &self.instances);
-        observation::edits::find(spec, secrets, seen, configs)
+        observation::edits::find(spec, secrets, observation, configs)
     }
 }
 

@@ -28,11 +28,11 @@ pub(crate) async fn check(
     cluster: &Cluster,
     spec: &AppSpec,
     noun: Noun,
-    (work, edits): (&RolloutRecord, &BTreeMap<String, Edits>),
+    (rollout_record, edits): (&RolloutRecord, &BTreeMap<String, Edits>),
     facts: &Facts,
     listing: &Listing,
 ) -> Result<Vec<Issue>, Error> {
-    let mut observation = listing.of_app(&spec.name, work);
+    let mut observation = listing.of_app(&spec.name, rollout_record);
     observation.edits.clone_from(edits);
     let mut observation = observation.with_edits_marked();
     if !spec.adopts.is_empty() {
@@ -55,7 +55,7 @@ pub(crate) async fn check(
     crate::preflight::hardware::annotate(cluster, spec, facts, &mut observation).await;
     let (spec, of_stack) =
         &Box::pin(stack_app::check(cluster, spec, noun, facts, &observation)).await?;
-    let mut issues = preflight::check(spec, noun, facts, &observation, work);
+    let mut issues = preflight::check(spec, noun, facts, &observation, rollout_record);
     issues.retain(|issue| !stack_app::is_about_placement(spec, issue));
     issues.extend_from_slice(of_stack);
     issues.extend(Box::pin(crate::networking::check(cluster, spec, facts, listing)).await?);

@@ -69,9 +69,9 @@ pub(crate) struct Rollout<'a> {
     /// The values of the secrets in `spec`.
     pub(crate) secrets: Secrets,
     /// The current rollout record.
-    pub(crate) work: RolloutRecord,
-    /// The sequence number of the rollout record in `work`.
-    pub(crate) work_revision: u64,
+    pub(crate) rollout_record: RolloutRecord,
+    /// The sequence number of the rollout record.
+    pub(crate) record_number: u64,
     /// The app's stored state when the rollout began.
     pub(crate) found: &'a AppRecord,
     pub(crate) scope: Scope,
@@ -104,9 +104,9 @@ pub(crate) struct Converged {
     /// The addresses of each workload, by instance name.
     pub(crate) addresses: Addresses,
     /// The final rollout record.
-    pub(crate) work: RolloutRecord,
-    /// The sequence number of the rollout record in `work`.
-    pub(crate) work_revision: u64,
+    pub(crate) rollout_record: RolloutRecord,
+    /// The sequence number of the rollout record.
+    pub(crate) record_number: u64,
     /// Whether the rollout has left out a replica that the agent was not allowed to change.
     pub(crate) is_partial: bool,
 }
@@ -121,8 +121,8 @@ impl<'a> Rollout<'a> {
             stack: None,
             revision,
             secrets: Secrets::default(),
-            work: found.current_work(),
-            work_revision: found.work_revision,
+            rollout_record: found.current_record(),
+            record_number: found.record_number,
             found,
             scope: Scope::Declared,
             on_loss: OnLoss::Refuse,
@@ -200,8 +200,8 @@ impl<'a> Rollout<'a> {
             observation: outcome.observation,
             is_partial: outcome.is_partial,
             addresses,
-            work: self.work.clone(),
-            work_revision: self.work_revision,
+            rollout_record: self.rollout_record.clone(),
+            record_number: self.record_number,
         })
     }
 
@@ -279,7 +279,7 @@ impl<'a> Rollout<'a> {
             Err(error) => error,
         };
         let listing = observe::list(self.cluster()).await?;
-        let observation = listing.of_app(&self.spec.name, &self.work);
+        let observation = listing.of_app(&self.spec.name, &self.rollout_record);
         if rollout::has_every_workload(self.spec, &observation) {
             Ok(InUse::default())
         } else {
@@ -301,27 +301,28 @@ impl<'a> Rollout<'a> {
         Fence::new(self.context).with_lease(AppLease {
             app: &self.spec.name,
             revision: self.revision,
-            record: self.work_revision,
+            record: self.record_number,
         })
     }
 
     /// Stores the next rollout record. Call this before executing the steps.
-    pub(crate) async fn record(&mut self, mut work: RolloutRecord) -> Result<(), Error> {
-        work.by_agent = self.context.agent().is_some();
-        work.failed_attempt
+    pub(crate) async fn record(&mut self, mut rollout_record: RolloutRecord) -> Result<(), Error> {
+        rollout_record.by_agent = self.context.agent().is_some();
+        rollout_record
+            .failed_attempt
             .take_if(|failed_attempt| failed_attempt.revision != self.revision);
         self.fence().check_role().await?;
-        let revision = self.work_revision + 1;
-        store::record(self.cluster(), &self.spec.name, revision, &work).await?;
-        (self.work, self.work_revision) = (work, revision);
+        let revision = self.record_number + 1;
+        store::record(self.cluster(), &self.spec.name, revision, &rollout_record).await?;
+        (self.rollout_record, self.record_number) = (rollout_record, revision);
         Ok(())
     }
 
     /// Reloads the rollout record after another process, still rolling out an older revision, has written a new record.
     pub(crate) async fn catch_up(&mut self) -> Result<(), Error> {
-        let (number, work) =
+        let (number, rollout_record) =
             store::catch_up(self.cluster(), &self.spec.name, self.revision).await?;
-        (self.work_revision, self.work) = (number, self.found.continued(work));
+        (self.record_number, self.rollout_record) = (number, self.found.continued(rollout_record));
         Ok(())
     }
 
@@ -378,7 +379,7 @@ async fn more_addresses(
 pub(crate) async fn busy_instances(
     cluster: &Cluster,
     app: &str,
-    work: &RolloutRecord,
+    rollout_record: &RolloutRecord,
 ) -> Result<BTreeSet<String>, Error> {
     let list = async {
         Ok::<_, Error>(
@@ -396,6 +397,7 @@ pub(crate) async fn busy_instances(
         .iter()
         .filter(|operation| operation.progress() == Progress::Running && !operation.is_session());
     let named = running.flat_map(operation::Operation::instances);
-    let is_ours = |name: &&str| work.by_name(name).is_some() || removal::may_be_workload(app, name);
+    let is_ours =
+        |name: &&str| rollout_record.by_name(name).is_some() || removal::may_be_workload(app, name);
     Ok(named.filter(is_ours).map(str::to_owned).collect())
 }

@@ -59,8 +59,8 @@ impl Shared {
 }
 
 /// Whether network forwards may exist for an app: it declares a `service`, or its rollout record has `has_forwards`.
-pub(crate) fn concerns(spec: &AppSpec, work: &RolloutRecord) -> bool {
-    spec.service.is_some() || work.has_forwards
+pub(crate) fn concerns(spec: &AppSpec, rollout_record: &RolloutRecord) -> bool {
+    spec.service.is_some() || rollout_record.has_forwards
 }
 
 /// Returns an app's `ServiceState` with only `network` and `owner` filled in.

@@ -138,7 +138,7 @@ impl Snapshot {
 
     fn apps_with_forwards(&self) -> impl Iterator<Item = &String> {
         self.fleet.apps.iter().filter_map(|(name, record)| {
-            service::concerns(record.spec()?, &record.work).then_some(name)
+            service::concerns(record.spec()?, &record.rollout_record).then_some(name)
         })
     }
 
@@ -240,27 +240,40 @@ impl Snapshot {
     pub fn acting(&self, project: &str) -> Option<Result<Workload, Box<Finding>>> {
         let (app, record) = self.fleet.agent()?;
         record.admission_state(app).check(project).ok()?;
-        let (seen, lead) = (&self.app(app), self.fleet.lead.as_ref());
-        Some(report::acting(&Agents { record, seen, lead }, self.at).cloned())
+        let (observation, lead) = (&self.app(app), self.fleet.lead.as_ref());
+        Some(
+            report::acting(
+                &Agents {
+                    record,
+                    observation,
+                    lead,
+                },
+                self.at,
+            )
+            .cloned(),
+        )
     }
 
     /// Returns the observed state of one app.
     pub fn app(&self, name: &str) -> Observation {
         let nothing = RolloutRecord::default();
         let record = self.fleet.apps.get(name);
-        let work = record.map_or(&nothing, |record| &record.work);
-        let mut seen = Observation {
+        let rollout_record = record.map_or(&nothing, |record| &record.rollout_record);
+        let mut observation = Observation {
             service_state: self.service_states.get(name).cloned(),
             volumes: self.volumes.get(name).cloned().unwrap_or_default(),
-            ..self.listing.of_app(name, work)
+            ..self.listing.of_app(name, rollout_record)
         };
         let spec = record.and_then(|record| record.entry.as_ref()?.spec.as_ref());
-        seen.is_misrouted =
-            spec.is_some_and(|spec| routes::need_repair(&Inputs::new(spec, &seen, work, self.at)));
+        observation.is_misrouted = spec.is_some_and(|spec| {
+            routes::need_repair(&Inputs::new(spec, &observation, rollout_record, self.at))
+        });
         if let Some((spec, record)) = spec.zip(record) {
-            seen.edits = self.listing.edits(spec, record.secrets_of(spec), &seen);
+            observation.edits = self
+                .listing
+                .edits(spec, record.secrets_of(spec), &observation);
         }
-        seen
+        observation
     }
 
     /// Returns the containers of a job.
@@ -277,7 +290,7 @@ impl Snapshot {
             phase::has_work(&Inputs::new(
                 spec,
                 &self.app(name),
-                &record.current_work(),
+                &record.current_record(),
                 self.at,
             ))
         })

@@ -32,7 +32,7 @@ pub(crate) async fn check(
     spec: &AppSpec,
     noun: Noun,
     facts: &Facts,
-    seen: &Observation,
+    observation: &Observation,
 ) -> Result<(AppSpec, Vec<Issue>), Error> {
     let Some(name) = &spec.stack else {
         return Ok((spec.clone(), Vec::new()));
@@ -46,7 +46,7 @@ pub(crate) async fn check(
     if !spec.stack_volumes.is_empty() {
         observed = stacks::volumes(cluster, name).await?;
     }
-    let issues = apps::preflight(spec, noun, stack, &fleet, facts, (&observed, seen));
+    let issues = apps::preflight(spec, noun, stack, &fleet, facts, (&observed, observation));
     Ok((spec.placed_in(stack), issues))
 }
 
@@ -64,7 +64,7 @@ pub(crate) fn is_about_placement(spec: &AppSpec, issue: &Issue) -> bool {
 pub(crate) async fn of_rollout(
     cluster: &Cluster,
     spec: &AppSpec,
-    work: &RolloutRecord,
+    rollout_record: &RolloutRecord,
 ) -> Result<Option<StackSpec>, Error> {
     let Some(part) = StackApp::of(spec) else {
         return Ok(None);
@@ -77,7 +77,7 @@ pub(crate) async fn of_rollout(
     };
     if !issues.is_empty() {
         let listing = crate::observe::list(cluster).await?;
-        if !has_every_workload(spec, &listing.of_app(&spec.name, work)) {
+        if !has_every_workload(spec, &listing.of_app(&spec.name, rollout_record)) {
             Error::unless_empty(&spec.name, issues)?;
         }
     }

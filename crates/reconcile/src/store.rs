@@ -159,18 +159,18 @@ async fn publish_with<D: Document>(
 pub async fn record(
     cluster: &Cluster,
     app: &str,
-    work_revision: u64,
-    work: &RolloutRecord,
+    record_number: u64,
+    rollout_record: &RolloutRecord,
 ) -> Result<(), Error> {
     let name = RevisionName {
         kind: Kind::Work,
         name: app.to_owned(),
-        revision: work_revision,
+        revision: record_number,
     };
-    let mut keys = encode(work)?;
+    let mut keys = encode(rollout_record)?;
     // All retries use the same writer id. Otherwise a retry would mistake its own record for another executor's.
     keys.insert(WRITER.to_owned(), clock::writer());
-    retry_transient(|| claim_record(cluster, &name, &keys, work.revision)).await
+    retry_transient(|| claim_record(cluster, &name, &keys, rollout_record.revision)).await
 }
 
 async fn claim_record(
@@ -247,8 +247,10 @@ pub(crate) async fn catch_up(
     retry_transient(|| still_highest_app(cluster, app, revision)).await?;
     let fleet = retry_transient(|| read_fleet(cluster)).await?;
     let record = fleet.app(app);
-    if record.work.is_older_than(revision) && fleet.unreadable_of(&fleet.unit_of(app)).is_none() {
-        Ok((record.work_revision, record.work))
+    if record.rollout_record.is_older_than(revision)
+        && fleet.unreadable_of(&fleet.unit_of(app)).is_none()
+    {
+        Ok((record.record_number, record.rollout_record))
     } else {
         Err(Error::Store(StoreError::RecordTaken {
             app: app.to_owned(),

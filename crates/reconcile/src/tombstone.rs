@@ -114,14 +114,14 @@ async fn sweep_all<D: Document>(
 /// Whether a destroyed app has no workloads or volumes left. A finished destroy deletes the rollout record, so the
 /// cluster is only read if that record still exists.
 async fn is_gone(cluster: &Cluster, app: &str, record: &AppRecord) -> Result<bool, Error> {
-    if record.work_revision == 0 {
+    if record.record_number == 0 {
         return Ok(true);
     }
     let listing = observe::list(cluster).await?;
-    let seen = listing.of_app(app, &record.work);
+    let observation = listing.of_app(app, &record.rollout_record);
     // A volume also keeps the app from being gone: an interrupted destroy may not have deleted the volume yet.
     let left = observe::volumes(cluster, app).await?;
-    Ok(seen.workloads.is_empty() && seen.unclear.is_empty() && left.is_empty())
+    Ok(observation.workloads.is_empty() && observation.unclear.is_empty() && left.is_empty())
 }
 
 async fn sweep_one<D: Document>(

@@ -161,7 +161,7 @@ impl Update<'_> {
                 cluster,
                 &spec,
                 Noun::App,
-                (&record.work, preflight::NO_EDITS),
+                (&record.rollout_record, preflight::NO_EDITS),
                 &facts,
                 &seen.listing,
             )

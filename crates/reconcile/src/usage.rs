@@ -43,10 +43,9 @@ pub struct Meter {
 
 impl Meter {
     pub fn new(cluster: &Cluster, view: &FleetView<'_>, only: Option<&[&str]>) -> Self {
-        let all = view
-            .apps
-            .iter()
-            .flat_map(|(app, seen)| seen.workloads.iter().map(move |one| (*app, one)));
+        let all = view.apps.iter().flat_map(|(app, observation)| {
+            observation.workloads.iter().map(move |one| (*app, one))
+        });
         let is_silent = |member: &String| {
             all.clone()
                 .any(|(_, one)| !one.status.is_reachable() && one.member.as_ref() == Some(member))
@@ -55,7 +54,10 @@ impl Meter {
             .members
             .iter()
             .filter(|one| one.status == MemberStatus::Online && !is_silent(&one.name));
-        let standalone = view.apps.values().find_map(|seen| seen.standalone.clone());
+        let standalone = view
+            .apps
+            .values()
+            .find_map(|observation| observation.standalone.clone());
         let running = all.clone().filter(|(app, one)| {
             one.status == Status::Running && only.is_none_or(|only| only.contains(app))
         });

@@ -88,7 +88,7 @@ impl FleetStatus {
             .apps
             .iter()
             .filter(|(name, _)| Some(**name) != agent)
-            .flat_map(|(_, seen)| &seen.workloads);
+            .flat_map(|(_, observation)| &observation.workloads);
         for member in workloads.filter_map(|one| one.member.as_deref()) {
             *load.entry(member).or_default() += 1;
         }

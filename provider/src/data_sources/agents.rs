@@ -68,8 +68,8 @@ impl DataSource for AgentsSource {
             Err(none) => return (Value::Null, none.diagnostic().into()),
         };
         match self.session.look(&cluster).await {
-            Ok(look) => {
-                fill(&mut config, &look, &cluster.project);
+            Ok(snapshot) => {
+                fill(&mut config, &snapshot, &cluster.project);
                 (config, self.session.notices(&cluster).into_iter().collect())
             }
             Err(error) => (Value::Null, diagnose::cluster(&error).into()),
@@ -77,13 +77,13 @@ impl DataSource for AgentsSource {
     }
 }
 
-fn fill(state: &mut Value, look: &Snapshot, project: &str) {
-    let seen = look
+fn fill(state: &mut Value, snapshot: &Snapshot, project: &str) {
+    let observation = snapshot
         .fleet
         .agent()
-        .map(|(app, _)| look.app(app))
+        .map(|(app, _)| snapshot.app(app))
         .unwrap_or_default();
-    let agents = seen.workloads.iter().map(|agent| {
+    let agents = observation.workloads.iter().map(|agent| {
         Value::object([
             ("instance", Value::from(&agent.name)),
             ("member", agent.place.machine().into()),
@@ -94,16 +94,17 @@ fn fill(state: &mut Value, look: &Snapshot, project: &str) {
                     .into(),
             ),
             ("status", agent.status.word().into()),
-            ("ready", seen.ready.contains(&agent.name).into()),
+            ("ready", observation.ready.contains(&agent.name).into()),
         ])
     });
     state.set_attr("agents", Value::List(agents.collect()));
-    let acting = look.acting(project).and_then(Result::ok);
+    let acting = snapshot.acting(project).and_then(Result::ok);
     state.set_attr(
         "acting",
         acting.as_ref().and_then(|agent| agent.place.machine()),
     );
-    let problems = report::complete(&look.view(project), &look.volume_findings(project)).problems;
+    let problems =
+        report::complete(&snapshot.view(project), &snapshot.volume_findings(project)).problems;
     state.set_attr(
         "problems",
         Value::List(problems.into_iter().map(|one| one.summary.into()).collect()),

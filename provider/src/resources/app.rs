@@ -346,9 +346,9 @@ impl App {
     /// Returns the state for an import ID.
     async fn import_entry(&self, id: &str) -> Result<Value, Diagnostic> {
         let cluster = self.session.cluster().map_err(NoCluster::diagnostic)?;
-        let look = self.session.look(&cluster).await;
-        let look = look.map_err(|error| diagnose::app("Importing", id, &error))?;
-        import::imported_state(id, &cluster, &look)
+        let snapshot = self.session.look(&cluster).await;
+        let snapshot = snapshot.map_err(|error| diagnose::app("Importing", id, &error))?;
+        import::imported_state(id, &cluster, &snapshot)
     }
 }
 

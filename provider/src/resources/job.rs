@@ -120,7 +120,7 @@ impl Resource for Job {
         let kept = Private::read(&read.private).cluster();
         if let Some(cluster) = self.session.cluster_to_read(kept, &mut read) {
             match self.session.look(&cluster).await {
-                Ok(look) => observe(&cluster, &look, &mut read),
+                Ok(snapshot) => observe(&cluster, &snapshot, &mut read),
                 Err(error) => {
                     let failed = diagnose::job::failed("Reading", name_of(&read.state), &error);
                     read.diagnostics.push(failed);
@@ -157,15 +157,15 @@ impl Resource for Job {
 }
 
 /// Notes for the plan whether the cluster has what the state says. Configured attributes stay unchanged.
-fn observe(cluster: &Cluster, look: &Snapshot, read: &mut ReadState) {
+fn observe(cluster: &Cluster, snapshot: &Snapshot, read: &mut ReadState) {
     let name = &name_of(&read.state).to_owned();
-    let Some((job, entry)) = look
+    let Some((job, entry)) = snapshot
         .fleet
         .jobs
         .get(name)
         .and_then(|job| Some((job, job.live_entry()?)))
     else {
-        if cluster.client.is_ambiguous() && !look.fleet.jobs.contains_key(name) {
+        if cluster.client.is_ambiguous() && !snapshot.fleet.jobs.contains_key(name) {
             return read.diagnostics.push(diagnose::job::not_found(name));
         }
         read.state = Value::Null;
@@ -198,7 +198,7 @@ fn observe(cluster: &Cluster, look: &Snapshot, read: &mut ReadState) {
     let is_applied = entry.is_idle() && *read.state.attr("revision") == Value::from(entry.revision);
     let mut private = Private {
         is_outdated: !is_applied,
-        ..Private::of(look.cluster.clone(), job)
+        ..Private::of(snapshot.cluster.clone(), job)
     };
     // A scheduled run is no drift.
     if !read.state.attr("schedule").is_null() {

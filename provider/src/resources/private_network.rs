@@ -123,9 +123,9 @@ impl Resource for PrivateNetwork {
                 .ok()
                 .filter(|_| prior.is_null() && !self.session.first_plan.has_ended())?;
             let cluster = self.session.cluster().ok()?;
-            let look = self.session.look(&cluster).await.ok()?;
+            let snapshot = self.session.look(&cluster).await.ok()?;
             let mut found = diagnose::issues(
-                &private_network::admit(&cluster, &spec, &look)
+                &private_network::admit(&cluster, &spec, &snapshot)
                     .await
                     .ok()?
                     .err()
@@ -137,7 +137,7 @@ impl Resource for PrivateNetwork {
                 .first_time(&format!("private network {}", spec.name))
             {
                 found.extend(
-                    check_is_new(&spec.name, look.fleet.networks.get(&spec.name))
+                    check_is_new(&spec.name, snapshot.fleet.networks.get(&spec.name))
                         .map(diagnose::warning),
                 );
             }
@@ -164,9 +164,9 @@ impl Resource for PrivateNetwork {
         let kept = Private::read(&read.private).cluster();
         if let Some(cluster) = self.session.cluster_to_read(kept, &mut read) {
             let refresh = async {
-                let look = self.session.look(&cluster).await?;
+                let snapshot = self.session.look(&cluster).await?;
                 let facts = facts::known(&cluster).await?;
-                Ok::<_, Arc<Error>>(state::refresh(&cluster, &look, &facts, &mut read)?)
+                Ok::<_, Arc<Error>>(state::refresh(&cluster, &snapshot, &facts, &mut read)?)
             };
             if let Err(error) = refresh.await {
                 read.diagnostics.extend(failed("Reading", &name, &error));

@@ -71,10 +71,10 @@ impl Resource for Stack {
         if kept.seen.is_none()
             && plan::is_edited(config, prior)
             && let Ok(cluster) = self.session.expected_cluster(kept.cluster())
-            && let Ok(look) = self.session.look(&cluster).await
-            && let Some(entry) = look.fleet.stack(name_of(prior))
+            && let Ok(snapshot) = self.session.look(&cluster).await
+            && let Some(entry) = snapshot.fleet.stack(name_of(prior))
         {
-            kept.seen = refreshed(&cluster, &look, name_of(prior), entry).ok();
+            kept.seen = refreshed(&cluster, &snapshot, name_of(prior), entry).ok();
             *private = kept.write();
         }
     }
@@ -175,7 +175,7 @@ impl Resource for Stack {
         let kept = Private::read(&read.private).cluster();
         if let Some(cluster) = self.session.cluster_to_read(kept, &mut read) {
             match self.session.look(&cluster).await {
-                Ok(look) => observe(&cluster, &look, &mut read),
+                Ok(snapshot) => observe(&cluster, &snapshot, &mut read),
                 Err(error) => {
                     let failed = diagnose::stack::failed("Reading", name_of(&read.state), &error);
                     read.diagnostics.push(failed);
@@ -227,9 +227,9 @@ impl Resource for Stack {
 }
 
 /// Refreshes the computed attributes from the snapshot. Configured attributes stay unchanged.
-fn observe(cluster: &Cluster, look: &Snapshot, read: &mut ReadState) {
+fn observe(cluster: &Cluster, snapshot: &Snapshot, read: &mut ReadState) {
     let name = &name_of(&read.state).to_owned();
-    let Some(entry) = look.fleet.stacks.get(name) else {
+    let Some(entry) = snapshot.fleet.stacks.get(name) else {
         if cluster.client.is_ambiguous() {
             return read.diagnostics.push(diagnose::stack::not_found(name));
         }
@@ -239,7 +239,7 @@ fn observe(cluster: &Cluster, look: &Snapshot, read: &mut ReadState) {
     let is_own = read.state.attr("owner").as_str() == Some(&entry.owner);
     // Keep a deleted stack in the state if an interrupted destroy left volumes that it should have deleted.
     let has_rest =
-        is_own && model::deletes_volumes(&read.state) && !look.stack(name).volumes.is_empty();
+        is_own && model::deletes_volumes(&read.state) && !snapshot.stack(name).volumes.is_empty();
     if entry.deleted.is_some() && !has_rest {
         read.state = Value::Null;
         return;
@@ -247,7 +247,7 @@ fn observe(cluster: &Cluster, look: &Snapshot, read: &mut ReadState) {
     if !is_own {
         return read.diagnostics.push(diagnose::stack::other_owner(name));
     }
-    let seen = match refreshed(cluster, look, name, entry) {
+    let seen = match refreshed(cluster, snapshot, name, entry) {
         Ok(seen) => seen,
         Err(issue) => {
             // If a newer provider wrote the stack's entry, warn instead of failing, so that the plan can continue.
@@ -273,20 +273,20 @@ fn observe(cluster: &Cluster, look: &Snapshot, read: &mut ReadState) {
     // OpenTofu reports each change of the private state as drift, and `seen` changes with the stack's apps.
     let private = Private {
         seen: Some(seen).filter(|seen| !plan::is_at_rest(&read.state, seen)),
-        ..Private::on(look.cluster.clone())
+        ..Private::on(snapshot.cluster.clone())
     };
     read.private = private.write();
 }
 
 fn refreshed(
     cluster: &Cluster,
-    look: &Snapshot,
+    snapshot: &Snapshot,
     name: &str,
     entry: &Entry<StackSpec>,
 ) -> Result<RefreshedStack, Issue> {
     Ok(RefreshedStack {
         published: admit::check_entry(name, entry, &cluster.project)?.clone(),
         is_applied: entry.is_idle(),
-        observed: look.stack(name),
+        observed: snapshot.stack(name),
     })
 }

@@ -42,9 +42,9 @@ pub(super) async fn look(session: &Session) -> Option<(Cluster, Arc<Snapshot>)> 
         .cluster()
         .ok()
         .filter(|_| !session.first_plan.has_ended())?;
-    let look = timeout(TIME_LIMIT, Box::pin(session.look(&cluster)))
+    let snapshot = timeout(TIME_LIMIT, Box::pin(session.look(&cluster)))
         .await
         .ok()?
         .ok()?;
-    Some((cluster, look))
+    Some((cluster, snapshot))
 }

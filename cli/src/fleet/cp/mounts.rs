@@ -42,14 +42,19 @@ pub(super) enum MountAccess {
 impl<'a> Mounts<'a> {
     pub(super) async fn read(
         cluster: &'a Cluster,
-        look: &'a Snapshot,
+        snapshot: &'a Snapshot,
         app: &'a str,
         workload: Option<&'a Workload>,
     ) -> Result<Self> {
         // A write during a move or a restore could go to the volume that it replaces.
-        operation::check(&look.fleet, Kind::FileCopy, &[Target::App(app)], look.at)?;
+        operation::check(
+            &snapshot.fleet,
+            Kind::FileCopy,
+            &[Target::App(app)],
+            snapshot.at,
+        )?;
         let Some(workload) = workload else {
-            return Ok(Self::declared(cluster, look, app));
+            return Ok(Self::declared(cluster, snapshot, app));
         };
         if !workload.status.is_reachable() || workload.released {
             return Err(format!(
@@ -68,7 +73,7 @@ impl<'a> Mounts<'a> {
                     && !source.starts_with("tmpfs")
             })?;
             let (name, subpath) = split_source(source);
-            let volume = look.stored_volumes.iter().find(|one| {
+            let volume = snapshot.stored_volumes.iter().find(|one| {
                 one.name == name
                     && Some(&one.pool) == device.get("pool")
                     && one.is_on(workload.member.as_deref().unwrap_or_default())
@@ -79,7 +84,11 @@ impl<'a> Mounts<'a> {
                 volume.map(|volume| Disk { volume, subpath }),
             ))
         });
-        let spec = look.fleet.apps.get(app).and_then(|record| record.spec());
+        let spec = snapshot
+            .fleet
+            .apps
+            .get(app)
+            .and_then(|record| record.spec());
         let shares = spec.into_iter().flat_map(|spec| spec.shares());
         let disks = disks.chain(shares.map(|(_, mount, _)| (parts(&mount.path), None)));
         Ok(Self {
@@ -91,15 +100,19 @@ impl<'a> Mounts<'a> {
     }
 
     /// Returns the shared volumes of an app that has no workload.
-    fn declared(cluster: &'a Cluster, look: &'a Snapshot, app: &'a str) -> Self {
-        let spec = look.fleet.apps.get(app).and_then(|record| record.spec());
+    fn declared(cluster: &'a Cluster, snapshot: &'a Snapshot, app: &'a str) -> Self {
+        let spec = snapshot
+            .fleet
+            .apps
+            .get(app)
+            .and_then(|record| record.spec());
         let mounts = spec
             .into_iter()
             .flat_map(|spec| spec.stack_volumes.values());
         let disks = mounts.filter_map(|mount| {
-            let stack = look.fleet.stack(spec?.stack.as_ref()?)?.spec.as_ref()?;
+            let stack = snapshot.fleet.stack(spec?.stack.as_ref()?)?.spec.as_ref()?;
             let name = stack::volume_name(&stack.name, &mount.volume);
-            let volume = look.stored_volumes.iter().find(|one| {
+            let volume = snapshot.stored_volumes.iter().find(|one| {
                 one.name == name && stack.member.iter().all(|member| one.is_on(member))
             })?;
             let subpath = parts(mount.subpath.as_deref().unwrap_or_default());

@@ -18,7 +18,7 @@ use crate::fleet::{Result, interruptible, text};
 
 pub(super) async fn run(
     cluster: &Cluster,
-    look: &Snapshot,
+    snapshot: &Snapshot,
     unit: &Unit,
     volume: &StoredVolume,
     transfer: &Transfer<'_, Local>,
@@ -29,19 +29,20 @@ pub(super) async fn run(
     import::check(cluster, unit, volume, transfer.bytes())
         .await
         .map_err(|error| format!("{}. Nothing was changed", error.describe()))?;
-    let apps = unit.apps(&look.fleet);
-    let disks = |app: &String| root_disk::warnings(&look.fleet, app, &look.app(app), |_| true);
+    let apps = unit.apps(&snapshot.fleet);
+    let disks =
+        |app: &String| root_disk::warnings(&snapshot.fleet, app, &snapshot.app(app), |_| true);
     let mut lines = vec![
         format!(
             "{} will replace all data of volume {name}. The {unit} stops for the switch.",
             transfer.summary()
         ),
         "The current files, if any, stay as a rescue volume.".to_owned(),
-        look.fleet.stopped_notice(unit).unwrap_or_else(|| {
+        snapshot.fleet.stopped_notice(unit).unwrap_or_else(|| {
             format!("If the {unit} fails on the new data, it returns to the current data.")
         }),
     ];
-    lines.extend(interruption::of_stop(&look.fleet, &apps));
+    lines.extend(interruption::of_stop(&snapshot.fleet, &apps));
     lines.extend(apps.iter().flat_map(disks));
     text::print(lines)?;
     text::confirm(unit.name(), args.yes)?;

@@ -46,16 +46,16 @@ impl<'a> Sources<'a> {
         }
     }
 
-    pub(super) async fn refresh(&mut self, look: &Snapshot) {
+    pub(super) async fn refresh(&mut self, snapshot: &Snapshot) {
         (self.segments, self.consoles) = Default::default();
         for selection in self.selections.clone() {
-            self.add(&selection, look).await;
+            self.add(&selection, snapshot).await;
         }
     }
 
-    async fn add(&mut self, selection: &Selection, look: &Snapshot) {
-        let (app, current) = (&selection.app, selection.workloads(look));
-        let (record, seen) = (look.fleet.app(app), look.app(app));
+    async fn add(&mut self, selection: &Selection, snapshot: &Snapshot) {
+        let (app, current) = (&selection.app, selection.workloads(snapshot));
+        let (record, observation) = (snapshot.fleet.app(app), snapshot.app(app));
         let Some(spec) = record.spec() else { return };
         let is_prefixed = self.selections.len() > 1 || current.len() > 1;
         let origin = |place: &Place, workload: String| Origin {
@@ -64,13 +64,14 @@ impl<'a> Sources<'a> {
             is_prefixed,
         };
         let selected = Vec::from_iter(
-            seen.workloads
+            observation
+                .workloads
                 .iter()
                 .filter(|one| current.iter().any(|other| other.place == one.place)),
         );
         for workload in selected
             .iter()
-            .filter(|one| !seen.kept_logs.contains_key(&one.name))
+            .filter(|one| !observation.kept_logs.contains_key(&one.name))
         {
             let (name, is_read) = (
                 &workload.name,
@@ -92,7 +93,7 @@ impl<'a> Sources<'a> {
                     .push((origin(&workload.place, name.clone()), workload.status));
             }
         }
-        match logs::segments(self.cluster, &seen, &selected).await {
+        match logs::segments(self.cluster, &observation, &selected).await {
             Ok(segments) => self.segments.extend(segments.into_iter().map(|one| {
                 let workload = if one.is_own {
                     one.holder.clone()
@@ -106,11 +107,11 @@ impl<'a> Sources<'a> {
     }
 
     /// Returns the stored output of each app's failed workload, if that is deleted and no kept log has its lines.
-    pub(super) fn failed_outputs(&mut self, look: &Snapshot) -> Vec<(Origin, Vec<Entry>)> {
+    pub(super) fn failed_outputs(&mut self, snapshot: &Snapshot) -> Vec<(Origin, Vec<Entry>)> {
         let found = Vec::from_iter(
             self.selections
                 .iter()
-                .filter_map(|one| self.failed_output(one, look)),
+                .filter_map(|one| self.failed_output(one, snapshot)),
         );
         for (
             Origin {
@@ -129,16 +130,19 @@ impl<'a> Sources<'a> {
     fn failed_output(
         &self,
         selection: &Selection,
-        look: &Snapshot,
+        snapshot: &Snapshot,
     ) -> Option<(Origin, Vec<Entry>)> {
-        let (record, seen) = (
-            look.fleet.apps.get(&selection.app)?,
-            look.app(&selection.app),
+        let (record, observation) = (
+            snapshot.fleet.apps.get(&selection.app)?,
+            snapshot.app(&selection.app),
         );
         let output = record.failed_output.as_ref()?;
-        let (workload, place) = (&output.workload, output.place(record.spec()?, &seen)?);
+        let (workload, place) = (
+            &output.workload,
+            output.place(record.spec()?, &observation)?,
+        );
         let is_selected = selection.replica.iter().all(|key| *key == place.key());
-        let has_log = seen.workload(workload).is_some()
+        let has_log = observation.workload(workload).is_some()
             || self
                 .segments
                 .iter()
@@ -146,7 +150,7 @@ impl<'a> Sources<'a> {
         let origin = Origin {
             replica: (selection.app.clone(), place),
             workload: workload.clone(),
-            is_prefixed: self.selections.len() > 1 || !selection.workloads(look).is_empty(),
+            is_prefixed: self.selections.len() > 1 || !selection.workloads(snapshot).is_empty(),
         };
         (is_selected && !has_log && !output.text.is_empty())
             .then(|| (origin, entries_of_failure(output)))
@@ -190,10 +194,10 @@ impl<'a> Sources<'a> {
         all
     }
 
-    pub(super) fn note_missing_times(&mut self, look: &Snapshot) {
+    pub(super) fn note_missing_times(&mut self, snapshot: &Snapshot) {
         if let Some((origin, _)) = self.consoles.first() {
             self.note(format!("{} uses the console, so its lines get the time of this read. Containers can have `workload.logs = \"kept\"`.", origin.workload));
-        } else if look.fleet.agent().is_none() {
+        } else if snapshot.fleet.agent().is_none() {
             self.note("exact times need the agent. Each line gets the time at which its run has last printed or ended.".to_owned());
         }
     }

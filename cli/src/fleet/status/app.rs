@@ -15,7 +15,7 @@ const CRASH_LINES: usize = 15;
 /// Describes the only app of `status`.
 pub(super) async fn describe(
     cluster: &Cluster,
-    look: &Snapshot,
+    snapshot: &Snapshot,
     status: &FleetStatus,
     usage: &Usage,
 ) -> Option<String> {
@@ -32,8 +32,8 @@ pub(super) async fn describe(
         .endpoints
         .iter()
         .map(|one| ("Endpoint", one.url.as_ref().unwrap_or(&one.address).clone()));
-    let (record, seen) = (look.fleet.app(&app.name), look.app(&app.name));
-    let workloads = seen.workloads.iter().map(|one| {
+    let (record, observation) = (snapshot.fleet.app(&app.name), snapshot.app(&app.name));
+    let workloads = observation.workloads.iter().map(|one| {
         (
             "Workload",
             format!(
@@ -44,7 +44,7 @@ pub(super) async fn describe(
             ),
         )
     });
-    let volumes = seen
+    let volumes = observation
         .volumes
         .iter()
         .map(|one| ("Volume", format!("{}/{}", one.pool, one.name)));
@@ -59,7 +59,7 @@ pub(super) async fn describe(
             .chain(volumes)
             .map(|(name, text)| format!("  {:10}{text}", format!("{name}:"))),
     );
-    match logs::last_crash(cluster, &record, &seen).await {
+    match logs::last_crash(cluster, &record, &observation).await {
         Ok(None) => {}
         Ok(Some((crash, output))) => {
             let exit = crash
@@ -76,7 +76,7 @@ pub(super) async fn describe(
                 format!(
                     "Last crash: {} ended{exit}, {} ago. {quote}",
                     crash.workload,
-                    in_seconds(look.at, crash.at)
+                    in_seconds(snapshot.at, crash.at)
                 ),
             ]);
             lines.extend(

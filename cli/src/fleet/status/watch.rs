@@ -7,8 +7,8 @@ use console::Term;
 use domain_fleet::report::in_seconds;
 use domain_spec::value::duration;
 use domain_spec::value::moment::Moment;
+use reconcile::clock;
 use reconcile::cluster::Cluster;
-use reconcile::{clock, status};
 use status::FleetStatus;
 use tokio::time::{sleep, timeout};
 
@@ -61,9 +61,9 @@ async fn repeat(cluster: &Cluster, scope: &Scope, is_json: bool, interval: Durat
         },
     );
     loop {
-        let mut outcome = match timeout(READ_TIMEOUT, status::read(cluster)).await {
-            Ok(Ok(look)) => scope
-                .select(cluster, &look)
+        let mut outcome = match timeout(READ_TIMEOUT, reconcile::status::read(cluster)).await {
+            Ok(Ok(snapshot)) => scope
+                .select(cluster, &snapshot)
                 .await
                 .map_err(|error| NoStatus::Undeclared(output::plain(&error.to_string()))),
             Ok(Err(error)) => Err(NoStatus::Unreadable(output::plain(&error.describe()))),

@@ -53,7 +53,12 @@ fn main() {
 }
 
 fn decided(app: &App) -> domain_workloads::rollout::Decision {
-    decide(&Inputs::new(&app.spec, &app.observation, &app.work, NOW))
+    decide(&Inputs::new(
+        &app.spec,
+        &app.observation,
+        &app.rollout_record,
+        NOW,
+    ))
 }
 
 /// Prints the cost of one decision for each app.
@@ -64,14 +69,24 @@ fn print_decide_cost(apps: &[App], stage: Stage) {
         black_box(to_probe(&Inputs::new(
             &app.spec,
             &app.observation,
-            &app.work,
+            &app.rollout_record,
             NOW,
         )));
     });
-    let walk = every(&|app| drop(black_box((app.observation.clone(), app.work.clone()))));
+    let walk = every(&|app| {
+        drop(black_box((
+            app.observation.clone(),
+            app.rollout_record.clone(),
+        )))
+    });
     let observe = every(&|app| {
         let name = &app.spec.name;
-        drop(black_box(of_app(name, &app.seen, &app.members, &app.work)));
+        drop(black_box(of_app(
+            name,
+            &app.seen,
+            &app.members,
+            &app.rollout_record,
+        )));
     });
     let ends = apps.iter().map(|app| decided(app).next);
     let converged = ends.filter(|next| *next == Next::Converged).count();
@@ -100,7 +115,12 @@ fn print_observe_cost(apps: &[App]) {
     let read = cost(|| {
         for app in apps {
             let name = &app.spec.name;
-            drop(black_box(of_app(name, &all, &app.members, &app.work)));
+            drop(black_box(of_app(
+                name,
+                &all,
+                &app.members,
+                &app.rollout_record,
+            )));
         }
     });
     let copy = cost(|| drop(black_box(all.clone())));

@@ -137,7 +137,7 @@ impl Pass {
             .fleet
             .apps
             .get(app)
-            .and_then(|record| record.work.slots.get(&own.place));
+            .and_then(|record| record.rollout_record.slots.get(&own.place));
         view.fleet.is_changing(app)
             || slot.is_some_and(|slot| {
                 slot.generation == own.generation && slot.serving != Some(own.generation)
@@ -205,8 +205,10 @@ impl Agent {
         uptime: Duration,
     ) -> Result<Pass, UnreliableRead> {
         let mut apps = view.apps.iter();
-        let found = apps.find_map(|(app, seen)| Some((*app, seen, seen.workload(&self.instance)?)));
-        let (app, seen, own) = found.ok_or(UnreliableRead::NotListed)?;
+        let found = apps.find_map(|(app, observation)| {
+            Some((*app, observation, observation.workload(&self.instance)?))
+        });
+        let (app, observation, own) = found.ok_or(UnreliableRead::NotListed)?;
         let record = view.fleet.apps.get(app).ok_or(UnreliableRead::NotListed)?;
         validate_read(view.members, own.member.as_deref())?;
         self.is_slow = took >= SLOW_READ;
@@ -219,9 +221,9 @@ impl Agent {
         });
         self.stops.observe(view);
         self.forget_stops_of_shutdown(view);
-        let limits = self.member_limits(view, seen);
+        let limits = self.member_limits(view, observation);
         // Poll again soon if a member stops answering, because Incus sends no event when it marks a member Offline.
-        if seen
+        if observation
             .workloads
             .iter()
             .any(|one| one.status == Status::Unknown)
@@ -231,7 +233,11 @@ impl Agent {
         }
         let lead = view.fleet.lead.as_ref();
         let role = role::role(
-            &Agents { record, seen, lead },
+            &Agents {
+                record,
+                observation,
+                lead,
+            },
             own,
             view.fleet.rebooting(),
             (&mut self.evidence, self.is_slow),
@@ -251,7 +257,7 @@ impl Agent {
         Ok(Pass {
             app: app.to_owned(),
             own: own.clone(),
-            is_first: !seen.ready.contains(&own.name),
+            is_first: !observation.ready.contains(&own.name),
             role,
             orders,
             expired,

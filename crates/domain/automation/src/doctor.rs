@@ -43,9 +43,9 @@ pub struct Observation {
     pub at: Moment,
 }
 
-pub fn report(seen: &Observation, fleet: &Fleet, facts: &Facts) -> Report {
+pub fn report(observation: &Observation, fleet: &Fleet, facts: &Facts) -> Report {
     let mut report = Report::default();
-    if seen.current_problems > 0 {
+    if observation.current_problems > 0 {
         report.problems.push(Finding::new(
             "The fleet is not as declared",
             "Run `homelabctl status`, which lists the problems.",
@@ -58,24 +58,25 @@ pub fn report(seen: &Observation, fleet: &Fleet, facts: &Facts) -> Report {
             format!("Run `incus project create {name}`, or correct `project`."),
         ));
     }
-    report.problems.extend(seen.has_self_test.then(|| {
+    report.problems.extend(observation.has_self_test.then(|| {
         Finding::new(
             "The throw-away apps of `homelabctl doctor --try` still exist",
             "Unless that command is still running, run `homelabctl doctor --clean-up`.",
         )
     }));
-    versions::check(seen, fleet, facts, &mut report);
-    machines::check(seen, facts, &mut report);
-    storage::check(seen, fleet, facts, &mut report);
-    network::check(seen, facts, &mut report);
+    versions::check(observation, fleet, facts, &mut report);
+    machines::check(observation, facts, &mut report);
+    storage::check(observation, fleet, facts, &mut report);
+    network::check(observation, facts, &mut report);
     report.problems.extend(
-        seen.certificates
+        observation
+            .certificates
             .iter()
-            .filter_map(|one| one.check(seen.at)),
+            .filter_map(|one| one.check(observation.at)),
     );
     report
         .problems
-        .extend(seen.warnings.iter().cloned().map(finding));
+        .extend(observation.warnings.iter().cloned().map(finding));
     report
 }
 

@@ -111,7 +111,7 @@ impl MemberWork {
         let apps = view
             .apps
             .iter()
-            .filter(|(_, seen)| seen.workloads.iter().any(is_affected));
+            .filter(|(_, observation)| observation.workloads.iter().any(is_affected));
         let specs = apps.filter_map(|(app, _)| view.fleet.apps.get(*app)?.spec());
         // A per-node workload leaves with its member.
         specs
@@ -223,9 +223,10 @@ impl MemberWork {
 
 /// Returns the apps that run on `member`, and nowhere else.
 pub fn only_on(view: &FleetView<'_>, member: &str) -> Vec<String> {
-    let apps = view.apps.iter().filter(|(_, seen)| {
+    let apps = view.apps.iter().filter(|(_, observation)| {
         let running = || {
-            seen.workloads
+            observation
+                .workloads
                 .iter()
                 .filter(|one| one.status == Status::Running)
         };
@@ -236,8 +237,8 @@ pub fn only_on(view: &FleetView<'_>, member: &str) -> Vec<String> {
 
 /// Names the apps that are down, because the evacuation of `member` has stopped them.
 pub fn left_by_evacuation(view: &FleetView<'_>, member: &str) -> Option<String> {
-    let apps = view.apps.iter().filter(|(app, seen)| {
-        let workloads = || seen.workloads.iter();
+    let apps = view.apps.iter().filter(|(app, observation)| {
+        let workloads = || observation.workloads.iter();
         !view.fleet.apps[**app].must_stay_off()
             && workloads().any(|one| one.status == Status::Evacuated && is_on(one, member))
             && workloads().all(|one| one.status != Status::Running)

@@ -242,7 +242,7 @@ pub fn note(record: &RebootRecord, view: &FleetView<'_>) -> Finding {
 fn agent_start(view: &FleetView<'_>, member: &str) -> Option<String> {
     let mut running = view
         .agents()?
-        .seen
+        .observation
         .workloads
         .iter()
         .filter(|one| one.status == Status::Running);

@@ -70,34 +70,34 @@ impl Plan {
             }
         }
         let running = operation::in_progress(view.fleet, view.now).into_iter();
-        let work = running.filter(|one| !one.is_hold()).filter(|one| {
+        let rollout_record = running.filter(|one| !one.is_hold()).filter(|one| {
             !matches!(
                 one.state,
                 State::Shutdown | State::Stopped | State::Unreadable
             )
         });
         plan.notices.extend(BTreeSet::from_iter(
-            work.map(|one| format!("The shutdown interrupts {one}.")),
+            rollout_record.map(|one| format!("The shutdown interrupts {one}.")),
         ));
         plan
     }
 
     /// Records and describes the stops of an app, and returns them.
     fn add_app(&mut self, view: &FleetView<'_>, app: &str) -> Vec<Stop> {
-        let (Some(spec), seen) = (view.fleet.apps[app].spec(), &view.apps[app]) else {
+        let (Some(spec), observation) = (view.fleet.apps[app].spec(), &view.apps[app]) else {
             return Vec::new();
         };
         let unit = Unit::of(spec);
         let is_freezable =
             view.fleet.standby(&unit).is_some() || view.fleet.backup(&unit).is_some();
         let mut stops = Vec::new();
-        for one in &seen.workloads {
+        for one in &observation.workloads {
             let name = one.name_and_member();
             if !one.status.is_reachable() {
                 let notice =
                     format!("Workload {name} can't be stopped, because its member doesn't answer.");
                 self.notices.push(notice);
-            } else if seen.ephemeral.contains(&one.name) {
+            } else if observation.ephemeral.contains(&one.name) {
                 let notice =
                     format!("Workload {name} keeps running, because a stop would delete it.");
                 self.notices.push(notice);
@@ -106,7 +106,7 @@ impl Plan {
                 self.record.workloads.insert(one.name.clone(), start);
                 stops.push(Stop {
                     workload: one.name.clone(),
-                    grace: grace_period(spec, seen, one),
+                    grace: grace_period(spec, observation, one),
                     mark: mark(one),
                     freezable: is_freezable.then(|| unit.clone()),
                 });
@@ -124,7 +124,9 @@ impl Plan {
                 "App {app} turns `boot.autostart` off, so Incus won't start it at the boot."
             );
             self.notices.push(notice);
-        } else if !seen.started_by_agent.is_empty() && view.fleet.hold(app, view.now).is_some() {
+        } else if !observation.started_by_agent.is_empty()
+            && view.fleet.hold(app, view.now).is_some()
+        {
             let notice = format!("After the boot, app {app} stays off until its hold ends.");
             self.notices.push(notice);
         }

@@ -32,7 +32,7 @@ fn a_workload_costs_as_much_in_a_large_app_as_in_a_small_one() {
             drop(black_box(decide(&Inputs::new(
                 &app.spec,
                 &app.observation,
-                &app.work,
+                &app.rollout_record,
                 NOW,
             ))));
         }),
@@ -40,7 +40,7 @@ fn a_workload_costs_as_much_in_a_large_app_as_in_a_small_one() {
             black_box(to_probe(&Inputs::new(
                 &app.spec,
                 &app.observation,
-                &app.work,
+                &app.rollout_record,
                 NOW,
             )));
         }),
@@ -49,7 +49,12 @@ fn a_workload_costs_as_much_in_a_large_app_as_in_a_small_one() {
         }),
         ("observing", 16, |app| {
             let (name, seen) = (&app.spec.name, &app.seen);
-            drop(black_box(of_app(name, seen, &app.members, &app.work)));
+            drop(black_box(of_app(
+                name,
+                seen,
+                &app.members,
+                &app.rollout_record,
+            )));
         }),
     ];
     for stage in [Stage::Converged, Stage::Middle] {

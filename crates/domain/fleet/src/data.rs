@@ -278,7 +278,7 @@ impl Fleet {
                 self.apps
                     .entry(app.clone())
                     .or_default()
-                    .work
+                    .rollout_record
                     .frozen
                     .extend(names.iter().cloned());
             }
@@ -286,7 +286,7 @@ impl Fleet {
                 self.apps
                     .entry(app.clone())
                     .or_default()
-                    .work
+                    .rollout_record
                     .abandoned
                     .extend(names.iter().cloned());
             }

@@ -12,17 +12,20 @@ use crate::observation::{Observation, Workload};
 use crate::store::Fleet;
 
 /// Returns the workloads whose root disk may have data, and is not kept. `spec` is the published one.
-pub fn holders<'a>(spec: &'a AppSpec, seen: &'a Observation) -> impl Iterator<Item = &'a Workload> {
+pub fn holders<'a>(
+    spec: &'a AppSpec,
+    observation: &'a Observation,
+) -> impl Iterator<Item = &'a Workload> {
     let may_have_data = move |one: &&Workload| {
         if one.status.is_reachable() {
             one.ever_started
-                && !seen.from_oci_image.contains(&one.name)
-                && !seen.kept.contains_key(&one.name)
+                && !observation.from_oci_image.contains(&one.name)
+                && !observation.kept.contains_key(&one.name)
         } else {
             !spec.image.is_oci() && !spec.keeps_root_disk()
         }
     };
-    let workloads = seen.workloads.iter();
+    let workloads = observation.workloads.iter();
     workloads
         .filter(move |_| spec.r#type == AppType::GenericExclusive)
         .filter(may_have_data)
@@ -48,10 +51,10 @@ pub fn warning(workload: &Workload) -> String {
 pub fn warnings(
     fleet: &Fleet,
     app: &str,
-    seen: &Observation,
+    observation: &Observation,
     is_replaced: impl Fn(&Workload) -> bool,
 ) -> Vec<String> {
     let spec = fleet.apps.get(app).and_then(|record| record.spec());
-    let all = spec.into_iter().flat_map(|spec| holders(spec, seen));
+    let all = spec.into_iter().flat_map(|spec| holders(spec, observation));
     all.filter(|one| is_replaced(one)).map(warning).collect()
 }

@@ -41,17 +41,21 @@ pub struct Site {
 
 impl Site {
     pub fn specs(&self) -> impl Iterator<Item = (&AppSpec, &Observation)> {
-        self.apps.iter().filter_map(|(app, seen)| {
+        self.apps.iter().filter_map(|(app, observation)| {
             Some((
                 self.next.as_ref().or(self.fleet.apps.get(app)?.spec())?,
-                seen,
+                observation,
             ))
         })
     }
 
     /// Returns the local live volumes of the unit, each with its replica.
     pub fn live_volumes(&self, unit: &Unit) -> Vec<(Option<Place>, StoredVolume)> {
-        let of_apps = || self.apps.iter().flat_map(|(_, seen)| &seen.volumes);
+        let of_apps = || {
+            self.apps
+                .iter()
+                .flat_map(|(_, observation)| &observation.volumes)
+        };
         let with_place = |volume: &StoredVolume| {
             let own = of_apps().find(|one| one.name == volume.name && one.pool == volume.pool);
             match unit {
@@ -100,11 +104,15 @@ impl Site {
 
     /// Returns the unit's workloads, except those that wait for their deletion.
     pub fn workloads(&self) -> impl Iterator<Item = &Workload> {
-        self.apps.iter().flat_map(|(app, seen)| {
-            let work = self.fleet.apps.get(app).map(|record| &record.work);
-            seen.workloads
-                .iter()
-                .filter(move |one| !work.is_some_and(|work| work.is_pending_delete(one)))
+        self.apps.iter().flat_map(|(app, observation)| {
+            let rollout_record = self
+                .fleet
+                .apps
+                .get(app)
+                .map(|record| &record.rollout_record);
+            observation.workloads.iter().filter(move |one| {
+                !rollout_record.is_some_and(|rollout_record| rollout_record.is_pending_delete(one))
+            })
         })
     }
 

@@ -198,7 +198,7 @@ impl Fleet {
         self.mark_workloads();
         self.mark_stopped_networks();
         for record in self.apps.values_mut() {
-            record.work.is_stopped = record.must_stay_off();
+            record.rollout_record.is_stopped = record.must_stay_off();
         }
         self.locked = self.find_locked();
         crate::store::protection::mark_autostart(self);
@@ -230,9 +230,9 @@ pub struct AppRecord {
     /// The highest revision of the app's entry.
     pub entry: Option<Entry>,
     /// The latest rollout record.
-    pub work: RolloutRecord,
+    pub rollout_record: RolloutRecord,
     /// The `N` in `work.<app>.r<N>`, the profile of the latest rollout record; 0 if there is none.
-    pub work_revision: u64,
+    pub record_number: u64,
     /// The stored secrets, by revision; `None` if they can't be parsed.
     pub secrets: BTreeMap<u64, Option<Secrets>>,
     /// The error of the last failed change or repair.
@@ -270,12 +270,12 @@ impl AppRecord {
     /// The first record is kept (as an empty one if unreadable), unless a later one is for a newer revision of the app.
     /// That happens if a recreated app restarts the numbering, and Incus then runs a delayed write for the old app.
     pub fn add_record(&mut self, number: u64, parse: impl FnOnce() -> Option<RolloutRecord>) {
-        if self.work_revision == 0 {
-            (self.work, self.work_revision) = (parse().unwrap_or_default(), number);
-        } else if (1..self.revision()).contains(&self.work.revision) {
-            let newer = self.work.revision + 1..=self.revision();
+        if self.record_number == 0 {
+            (self.rollout_record, self.record_number) = (parse().unwrap_or_default(), number);
+        } else if (1..self.revision()).contains(&self.rollout_record.revision) {
+            let newer = self.rollout_record.revision + 1..=self.revision();
             if let Some(lower) = parse().filter(|lower| newer.contains(&lower.revision)) {
-                self.work = lower;
+                self.rollout_record = lower;
             }
         }
     }
@@ -285,7 +285,7 @@ impl AppRecord {
         AdmissionState {
             app,
             highest: self.entry.as_ref(),
-            has_record: self.work_revision > 0,
+            has_record: self.record_number > 0,
         }
     }
 
@@ -343,19 +343,20 @@ impl AppRecord {
         let Some(entry) = &self.entry else {
             return Progress::Gone;
         };
-        if entry.deleted.is_some() && self.work_revision == 0 {
+        if entry.deleted.is_some() && self.record_number == 0 {
             return Progress::Gone;
         }
         if entry.is_idle() {
             return Progress::Done;
         }
-        let failed_attempt = self.work.failed_attempt.as_ref();
+        let failed_attempt = self.rollout_record.failed_attempt.as_ref();
         if let Some(failed_attempt) =
             failed_attempt.filter(|failed_attempt| failed_attempt.revision == entry.revision)
         {
             return Progress::Failed(failed_attempt);
         }
-        let is_taken_over = self.work.by_agent && self.work.revision == entry.revision;
+        let is_taken_over =
+            self.rollout_record.by_agent && self.rollout_record.revision == entry.revision;
         match self.resume_info().map(|resume_info| &resume_info.run) {
             None => Progress::Unknown,
             Some(Some(run)) if !is_taken_over => Progress::WithApply(run),

@@ -48,7 +48,7 @@ impl FleetView<'_> {
         let (app, record) = self.fleet.agent()?;
         Some(Agents {
             record,
-            seen: self.apps.get(app)?,
+            observation: self.apps.get(app)?,
             lead: self.fleet.lead.as_ref(),
         })
     }

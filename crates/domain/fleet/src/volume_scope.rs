@@ -142,7 +142,7 @@ fn declared_names(fleet: &Fleet) -> Vec<String> {
     let mut names = Vec::new();
     for record in fleet.apps.values().filter(|record| !record.is_destroyed()) {
         for (spec, place) in record.spec().into_iter().flat_map(|spec| {
-            let places = record.work.slots.keys();
+            let places = record.rollout_record.slots.keys();
             places.map(move |place| (spec, place))
         }) {
             names.extend(spec.volumes.keys().map(|key| spec.volume_name(place, key)));

@@ -90,14 +90,14 @@ pub fn stale_standbys<'a>(fleet: &'a Fleet, applied: &Unit) -> Vec<(&'a Unit, &'
 }
 
 /// Returns the changes that hand the autostart of an app's workloads to the agent, or back to Incus.
-pub fn changes(record: &AppRecord, seen: &Observation) -> Vec<Change> {
+pub fn changes(record: &AppRecord, observation: &Observation) -> Vec<Change> {
     let Some(spec) = record.spec().filter(|_| !record.is_destroyed()) else {
         return Vec::new();
     };
     let change = |one: &domain_fleet::observation::Workload| {
         let keys = match (
             record.forbids_autostart,
-            seen.started_by_agent.contains(&one.name),
+            observation.started_by_agent.contains(&one.name),
         ) {
             (true, false) => keys(spec),
             (false, true) => {
@@ -123,8 +123,10 @@ pub fn changes(record: &AppRecord, seen: &Observation) -> Vec<Change> {
             keys,
         })
     };
-    let workloads = seen.workloads.iter().filter(|one| {
-        one.status.is_reachable() && one.ever_started && !record.work.is_pending_delete(one)
+    let workloads = observation.workloads.iter().filter(|one| {
+        one.status.is_reachable()
+            && one.ever_started
+            && !record.rollout_record.is_pending_delete(one)
     });
     workloads.filter_map(change).collect()
 }

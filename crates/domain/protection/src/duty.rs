@@ -105,12 +105,12 @@ pub fn autostart_changes(view: &FleetView<'_>) -> Vec<autostart::Change> {
     let apps = view
         .apps
         .iter()
-        .filter_map(|(app, seen)| Some((*app, view.fleet.apps.get(*app)?, seen)));
+        .filter_map(|(app, observation)| Some((*app, view.fleet.apps.get(*app)?, observation)));
     let free = apps.filter(|(app, record, _)| {
         record.admission_state(app).check(view.project).is_ok()
             && view.fleet.unreadable_of(&view.fleet.unit_of(app)).is_none()
     });
-    free.flat_map(|(_, record, seen)| autostart::changes(record, seen))
+    free.flat_map(|(_, record, observation)| autostart::changes(record, observation))
         .collect()
 }
 
@@ -142,7 +142,9 @@ pub(crate) fn copy_time(view: &FleetView<'_>, unit: &Unit) -> Option<Moment> {
             .apps
             .get(app)
             .zip(view.apps.get(app.as_str()))
-            .is_some_and(|(record, seen)| !autostart::changes(record, seen).is_empty())
+            .is_some_and(|(record, observation)| {
+                !autostart::changes(record, observation).is_empty()
+            })
     };
     if unit.apps(view.fleet).iter().any(is_pending) {
         return None;

@@ -10,12 +10,12 @@ use domain_spec::app::AppSpec;
 
 /// Returns the snapshot before a failed upgrade from which its app has not recovered. Later backups have the damage.
 pub(crate) fn unrepaired(site: &Site) -> Option<&Point> {
-    let broken = site.apps.iter().filter(|(app, seen)| {
+    let broken = site.apps.iter().filter(|(app, observation)| {
         let is_settled =
             site.fleet.apps.get(app).is_some_and(|record| {
                 record.progress() == Progress::Done && record.status.is_none()
             });
-        let is_up = seen
+        let is_up = observation
             .workloads
             .iter()
             .any(|one| one.status == Status::Running && one.healthy_since.is_some());

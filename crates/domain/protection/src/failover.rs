@@ -24,11 +24,11 @@ pub fn home<'a>(view: &'a FleetView<'_>, unit: &Unit) -> Option<&'a str> {
     match unit {
         Unit::Stack(name) => view.fleet.stack(name)?.spec.as_ref()?.member.as_deref(),
         Unit::App(name) => {
-            let (record, seen) = (view.fleet.apps.get(name)?, view.apps.get(name.as_str())?);
-            let workload = seen
+            let (record, observation) = (view.fleet.apps.get(name)?, view.apps.get(name.as_str())?);
+            let workload = observation
                 .workloads
                 .iter()
-                .rfind(|one| !record.work.is_pending_delete(one));
+                .rfind(|one| !record.rollout_record.is_pending_delete(one));
             workload
                 .and_then(|one| one.member.as_deref())
                 .or_else(|| Some(&view.fleet.data_of(unit)?.standby.as_ref()?.copy.from))

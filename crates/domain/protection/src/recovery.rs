@@ -34,7 +34,7 @@ pub fn endpoints(fleet: &domain_fleet::store::Fleet, member: &str) -> Vec<std::n
             .apps
             .get(app)
             .into_iter()
-            .flat_map(|record| record.work.slots.values());
+            .flat_map(|record| record.rollout_record.slots.values());
         let members: BTreeSet<Option<&str>> = slots
             .flat_map(|slot| &slot.workloads)
             .map(|one| one.member.as_deref())

@@ -48,7 +48,12 @@ fn recorded_home<'a>(fleet: &'a Fleet, unit: &Unit) -> Option<&'a str> {
     match unit {
         Unit::Stack(name) => fleet.stack(name)?.spec.as_ref()?.member.as_deref(),
         Unit::App(name) => {
-            let slot = fleet.apps.get(name)?.work.slots.get(&Place::FIRST)?;
+            let slot = fleet
+                .apps
+                .get(name)?
+                .rollout_record
+                .slots
+                .get(&Place::FIRST)?;
             let mut workloads = slot.workloads.iter();
             let serving = workloads.find(|one| Some(one.generation) == slot.serving)?;
             serving.member.as_deref()

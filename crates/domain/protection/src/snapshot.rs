@@ -76,15 +76,15 @@ pub fn needs_freeze(site: &Site, volumes: &[StoredVolume]) -> bool {
 
 /// Whether a freeze would fail, because one of the unit's workloads is among those that are `switching` on or off.
 pub fn must_wait(site: &Site, volumes: &[StoredVolume], switching: &[String]) -> bool {
-    let mut workloads = with_volumes(site).flat_map(|(_, seen)| &seen.workloads);
+    let mut workloads = with_volumes(site).flat_map(|(_, observation)| &observation.workloads);
     needs_freeze(site, volumes)
         && workloads.any(|one| one.status.is_reachable() && switching.contains(&one.name))
 }
 
 /// Returns the running workloads and jobs that mount a volume.
 pub fn writers(site: &Site) -> Workloads {
-    let running = |(app, seen): &(String, Observation)| {
-        let running = seen
+    let running = |(app, observation): &(String, Observation)| {
+        let running = observation
             .workloads
             .iter()
             .filter(|one| one.status == Status::Running);
@@ -100,11 +100,12 @@ pub fn may_write(site: &Site, unit: &Unit, listed: &[ListedInstance], instance: 
     let is_left_behind = |one: &ListedInstance| {
         one.name == instance && one.config.is_none() && one.member != Some(site.home(unit))
     };
-    let is_of = |(app, seen): &(String, Observation)| {
-        seen.workload(instance).is_some() || may_be_workload(app, instance)
+    let is_of = |(app, observation): &(String, Observation)| {
+        observation.workload(instance).is_some() || may_be_workload(app, instance)
     };
     let is_of_other = |(app, record): (&String, &AppRecord)| {
-        record.work.by_name(instance).is_some() && site.apps.iter().all(|(own, _)| own != app)
+        record.rollout_record.by_name(instance).is_some()
+            && site.apps.iter().all(|(own, _)| own != app)
     };
     with_volumes(site).chain(&site.jobs).any(is_of)
         && !site.fleet.apps.iter().any(is_of_other)

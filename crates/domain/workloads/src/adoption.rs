@@ -50,7 +50,7 @@ pub struct KeyUpdate {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Adoption {
     /// The rollout record that lists the adopted instances as workloads. The caller must store it before `stamps`.
-    pub work: RolloutRecord,
+    pub rollout_record: RolloutRecord,
     /// The config keys to write on each instance.
     pub stamps: Vec<KeyUpdate>,
 }
@@ -213,20 +213,20 @@ pub fn decide(
     spec: &AppSpec,
     found: &[AdoptableInstance],
     machine: Option<&str>,
-    work: &RolloutRecord,
+    rollout_record: &RolloutRecord,
     now: Moment,
 ) -> Result<Adoption, Vec<Refusal>> {
     let healthy_since = healthy_since(spec, now);
     let mut adoption = Adoption {
-        work: work.clone(),
+        rollout_record: rollout_record.clone(),
         stamps: Vec::new(),
     };
-    adoption.work.decided.clear();
+    adoption.rollout_record.decided.clear();
     for (place, one) in assign_places(spec, found, machine)?.into_iter().zip(found) {
         let workload = workload(spec, one, place, healthy_since);
-        adoption.work.record_workload(&workload);
+        adoption.rollout_record.record_workload(&workload);
         adoption
-            .work
+            .rollout_record
             .decided
             .push(plan_line(&workload.place, &one.name));
         let mut keys = spec.workload_keys(&workload.place, one.generation);

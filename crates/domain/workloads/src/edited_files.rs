@@ -64,13 +64,16 @@ pub fn editable(
 }
 
 /// Returns the workloads that got the files of `before`, and have run with them. Each place has its newest first.
-pub fn editors<'a>(before: &AppSpec, seen: &'a Observation) -> impl Iterator<Item = &'a Workload> {
+pub fn editors<'a>(
+    before: &AppSpec,
+    observation: &'a Observation,
+) -> impl Iterator<Item = &'a Workload> {
     let hash = before.hash();
-    seen.workloads.iter().rev().filter(move |workload| {
+    observation.workloads.iter().rev().filter(move |workload| {
         // A workload that was edited in Incus has a mark after its hash.
         workload.spec.starts_with(&hash)
             && workload.ever_started
             && workload.status.is_reachable()
-            && !seen.adopted.contains(&workload.name)
+            && !observation.adopted.contains(&workload.name)
     })
 }

@@ -82,13 +82,13 @@ impl Expectations {
         &self,
         workload: &Workload,
         spec: &AppSpec,
-        work: &RolloutRecord,
+        rollout_record: &RolloutRecord,
         kept: Option<KeptState>,
     ) -> bool {
         let is_edited = matches!(kept, Some(KeptState::Edited { .. }));
         !self.is_empty()
             && workload.spec == spec.hash()
-            && (is_edited || spec.adopts.is_empty() && !work.serves(workload))
+            && (is_edited || spec.adopts.is_empty() && !rollout_record.serves(workload))
     }
 
     pub fn unmet_by(&self, guest: &Guest) -> Vec<Unmet> {

@@ -86,8 +86,8 @@ pub fn requirements(spec: &AppSpec) -> impl Iterator<Item = (&str, Requirement)>
 }
 
 /// Returns the members to ask for their hardware.
-pub fn members_to_ask(seen: &Observation) -> Vec<String> {
-    let online = seen
+pub fn members_to_ask(observation: &Observation) -> Vec<String> {
+    let online = observation
         .members
         .iter()
         .filter(|one| one.status == MemberStatus::Online);
@@ -95,13 +95,13 @@ pub fn members_to_ask(seen: &Observation) -> Vec<String> {
 }
 
 /// Refuses an app whose member lacks a device, or that no member can run.
-pub(crate) fn check(spec: &AppSpec, seen: &Observation) -> Option<Issue> {
+pub(crate) fn check(spec: &AppSpec, observation: &Observation) -> Option<Issue> {
     let issue = |summary, device: &String, detail: &str| {
         Issue::new(device_path(device, "type"), summary, detail)
     };
     if let Some((member, device)) = spec
         .member()
-        .and_then(|member| seen.lacking.get_key_value(member))
+        .and_then(|member| observation.lacking.get_key_value(member))
     {
         let detail = "Choose a member that has it, for the workload or its stack, or correct the device. `incus info --resources --target MEMBER` lists the hardware.";
         return Some(issue(
@@ -110,10 +110,10 @@ pub(crate) fn check(spec: &AppSpec, seen: &Observation) -> Option<Issue> {
             detail,
         ));
     }
-    let device = seen.lacking.values().next()?;
-    let is_hopeless = members_to_ask(seen)
+    let device = observation.lacking.values().next()?;
+    let is_hopeless = members_to_ask(observation)
         .iter()
-        .all(|name| seen.lacking.contains_key(name));
+        .all(|name| observation.lacking.contains_key(name));
     let detail = "Correct the device. `incus info --resources --target MEMBER` lists the hardware.";
     is_hopeless.then(|| issue(format!("No member has the device {device}"), device, detail))
 }

@@ -40,7 +40,7 @@ impl Action {
         self,
         fleet: &Fleet,
         app: &str,
-        seen: &Observation,
+        observation: &Observation,
         author: &Author,
         run: &str,
     ) -> Result<Entry, String> {
@@ -80,7 +80,7 @@ impl Action {
         // A failed change is dropped, unless a replica has it. That replica's data must not get the older image.
         let has_replica = |spec: &&AppSpec| {
             spec.hash() != good.hash()
-                && seen
+                && observation
                     .workloads
                     .iter()
                     .any(|one| one.spec == spec.hash() || !one.status.is_reachable())
@@ -102,7 +102,7 @@ impl Action {
                 pending: partial,
             })
         });
-        let running = seen
+        let running = observation
             .workloads
             .iter()
             .filter(|one| self == Self::Restart && is_up(one));

@@ -42,7 +42,7 @@ pub fn check(
     noun: Noun,
     facts: &Facts,
     observation: &Observation,
-    work: &RolloutRecord,
+    rollout_record: &RolloutRecord,
 ) -> Vec<Issue> {
     let mut issues = check_references(spec, facts);
     if facts.project_config.is_none() {
@@ -65,7 +65,7 @@ pub fn check(
     quota::check(spec, facts, observation, &mut issues);
     existing_volumes::check(spec, facts, observation, &mut issues);
     volumes::check_name_lengths(spec, facts, observation, &mut issues);
-    names::check(spec, observation, work, &mut issues);
+    names::check(spec, observation, rollout_record, &mut issues);
     protected::check(spec, observation, &mut issues);
     issues.extend(root_disk::check_cluster(spec, facts, observation));
     let before = issues.len();

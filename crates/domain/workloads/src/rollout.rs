@@ -70,7 +70,7 @@ pub const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Decision {
     /// The rollout record to store before executing the steps. It equals the input record if no write is needed.
-    pub work: RolloutRecord,
+    pub rollout_record: RolloutRecord,
     /// The steps to execute, in order.
     pub steps: Vec<Step>,
     pub next: Next,
@@ -86,8 +86,8 @@ impl Decision {
                 record.error = redact(&record.error, secrets);
             }
         };
-        clean(&mut self.work.failure, before.failure.as_ref());
-        for (place, slot) in &mut self.work.slots {
+        clean(&mut self.rollout_record.failure, before.failure.as_ref());
+        for (place, slot) in &mut self.rollout_record.slots {
             let known = before.slots.get(place);
             clean(
                 &mut slot.failed,
@@ -202,7 +202,7 @@ pub fn decide(inputs: &Inputs<'_>) -> Decision {
 /// exclusive workload and the next generation isn't running, the steps restart the old workload. They also
 /// revert an unfinished reload.
 pub fn rollback(inputs: &Inputs<'_>) -> Option<Decision> {
-    if inputs.work.is_stopped {
+    if inputs.rollout_record.is_stopped {
         return None;
     }
     with_pass(inputs, |pass| {
@@ -216,10 +216,10 @@ pub fn rollback(inputs: &Inputs<'_>) -> Option<Decision> {
 fn with_pass<T>(inputs: &Inputs<'_>, choose: impl FnOnce(&Pass<'_>) -> T) -> T {
     let slots = slot::all(inputs);
     // Start new trials at `checked_at` instead of `now`, so that slow reads from Incus don't shorten the trial.
-    let work = pass::with_trials(inputs.work, &slots, inputs.checked_at());
+    let rollout_record = pass::with_trials(inputs.rollout_record, &slots, inputs.checked_at());
     choose(&Pass {
         inputs: Inputs {
-            work: &work,
+            rollout_record: &rollout_record,
             ..inputs.clone()
         },
         slots: &slots,

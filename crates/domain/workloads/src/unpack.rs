@@ -48,12 +48,11 @@ pub fn declared_root_pool(spec: &AppSpec, facts: &Facts) -> Option<String> {
 }
 
 /// Returns the members on which an outdated workload runs. Incus doesn't say whether they have unpacked the image.
-pub fn members(spec: &AppSpec, seen: &Observation) -> BTreeSet<Option<String>> {
+pub fn members(spec: &AppSpec, observation: &Observation) -> BTreeSet<Option<String>> {
     let hash = spec.hash();
-    let outdated = seen
-        .workloads
-        .iter()
-        .filter(|one| one.status == Status::Running && !can_keep_workload(spec, &hash, seen, one));
+    let outdated = observation.workloads.iter().filter(|one| {
+        one.status == Status::Running && !can_keep_workload(spec, &hash, observation, one)
+    });
     outdated.map(|one| one.member.clone()).collect()
 }
 

@@ -16,7 +16,7 @@ use crate::workload::unguarded;
 pub(super) async fn run(
     context: &Context,
     record: &AppRecord,
-    work: RolloutRecord,
+    rollout_record: RolloutRecord,
     workload: &str,
     grace: Grace,
 ) -> Result<(), Error> {
@@ -24,14 +24,14 @@ pub(super) async fn run(
         return Ok(());
     };
     // A person may be stopping or moving the workload, which then fails its checks.
-    if busy_instances(cluster, &spec.name, &work)
+    if busy_instances(cluster, &spec.name, &rollout_record)
         .await?
         .contains(workload)
     {
         return Ok(());
     }
     let mut rollout = Rollout::new(context, spec, record);
-    rollout.record(work).await?;
+    rollout.record(rollout_record).await?;
     tracing::warn!("restarting {workload}, because its health check fails");
     let restart = |force| {
         instance::set_state(

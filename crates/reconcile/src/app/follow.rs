@@ -37,7 +37,7 @@ pub(super) async fn follow(
     loop {
         let fleet = retry_transient(|| store::read_fleet(cluster)).await?;
         let mut record = fleet.app(app);
-        record.work.restart_trials();
+        record.rollout_record.restart_trials();
         if record.revision() != revision {
             return Err(Error::Store(StoreError::Overtaken {
                 of: format!("app {app}"),

@@ -173,10 +173,10 @@ async fn start_changed(
 /// Turns the autostart off while the app is stopped, and on again afterwards. Returns what it has read.
 pub(super) async fn sync_autostart(context: &Context, app: &str) -> Result<Snapshot, Error> {
     let snapshot = read_basic(&context.cluster).await?;
-    let seen = snapshot.app(app);
+    let observation = snapshot.app(app);
     protection::autostart::set(
         context,
-        &autostart::changes(&snapshot.fleet.app(app), &seen),
+        &autostart::changes(&snapshot.fleet.app(app), &observation),
     )
     .await?;
     Ok(snapshot)

@@ -252,9 +252,9 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
     refuse(&spec, issues)?;
     let resolved = secret::resolve(&spec, &wanted.secrets, predecessor);
     if let (None, Some(predecessor)) = (&spec.image.digest, predecessor)
-        && let Some(digest) = before
-            .auto_digest(&spec)
-            .or_else(|| entry::previous_digest(Some(predecessor.spec), &before.work, &spec))
+        && let Some(digest) = before.auto_digest(&spec).or_else(|| {
+            entry::previous_digest(Some(predecessor.spec), &before.rollout_record, &spec)
+        })
     {
         spec.image.digest = Some(image::renew(cluster, &spec, digest).await?);
     }
@@ -283,7 +283,7 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
     }
     let seen = Box::new(snapshot.app(&spec.name));
     let mut issues = retry_transient(|| {
-        let state = (&before.work, &seen.edits);
+        let state = (&before.rollout_record, &seen.edits);
         preflight::check(cluster, &spec, Noun::App, state, &facts, listing)
     })
     .await?;

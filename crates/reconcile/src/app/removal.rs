@@ -95,7 +95,7 @@ impl Rollout<'_> {
         self.deadline().run_step(image::sweep(self.cluster())).await;
         Ok(Removed {
             left,
-            kills: self.work.kills,
+            kills: self.rollout_record.kills,
         })
     }
 

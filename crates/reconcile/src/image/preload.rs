@@ -37,8 +37,12 @@ pub(crate) async fn preload(
     if listed(&name).is_some() {
         ignore_not_found(delete().await)?;
     }
-    for (app, seen) in site.apps.iter().filter(|(_, seen)| seen.kept.is_empty()) {
-        let image = seen
+    for (app, observation) in site
+        .apps
+        .iter()
+        .filter(|(_, observation)| observation.kept.is_empty())
+    {
+        let image = observation
             .workloads
             .last()
             .and_then(|one| listed(&one.name)?.config.as_ref()?.get(BASE_IMAGE));

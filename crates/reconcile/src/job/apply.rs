@@ -227,7 +227,7 @@ async fn check_container(
     spec: &AppSpec,
     snapshot: &Snapshot,
 ) -> Result<Vec<domain_spec::value::issue::Issue>, Error> {
-    let (facts, work) = (
+    let (facts, rollout_record) = (
         retry_transient(|| facts::read(cluster)).await?,
         RolloutRecord::default(),
     );
@@ -236,7 +236,7 @@ async fn check_container(
             cluster,
             spec,
             Noun::Job,
-            (&work, preflight::NO_EDITS),
+            (&rollout_record, preflight::NO_EDITS),
             &facts,
             &snapshot.listing,
         )

@@ -64,7 +64,10 @@ pub(crate) async fn end_lease(
     copy: &Point,
 ) -> Result<(), Error> {
     let (epoch, record) = site.fleet.holders.get(unit).cloned().unzip();
-    let workloads = site.apps.iter().flat_map(|(_, seen)| &seen.workloads);
+    let workloads = site
+        .apps
+        .iter()
+        .flat_map(|(_, observation)| &observation.workloads);
     let names = workloads
         .filter(|one| one.member.as_deref() == Some(member))
         .map(|one| one.name.as_str())

@@ -33,9 +33,9 @@ pub(crate) async fn annotate(
     cluster: &Cluster,
     spec: &AppSpec,
     facts: &Facts,
-    seen: &mut Observation,
+    observation: &mut Observation,
 ) {
-    let (members, mut lacking) = (hardware::members_to_ask(seen), BTreeMap::new());
+    let (members, mut lacking) = (hardware::members_to_ask(observation), BTreeMap::new());
     for (device, requirement) in hardware::requirements(spec) {
         let asked = members
             .iter()
@@ -46,10 +46,10 @@ pub(crate) async fn annotate(
             }
         }
     }
-    seen.exclude_lacking(lacking);
+    observation.exclude_lacking(lacking);
     if spec.workload.kind == Kind::Vm {
         for server in Box::pin(without_qemu(cluster, (spec, facts), &members)).await {
-            hardware::qemu::exclude(spec, seen, &server);
+            hardware::qemu::exclude(spec, observation, &server);
         }
     }
 }

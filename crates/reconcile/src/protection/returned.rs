@@ -88,11 +88,11 @@ pub(crate) async fn run(context: &Context, unit: &Unit) -> Result<(), Error> {
 async fn delete_service(fence: &Fence<'_>, app: &str) -> Result<(), Error> {
     let cluster = fence.cluster();
     let network = service::network(cluster, &*observe::list(cluster).await?).await?;
-    let seen = Observation {
+    let observation = Observation {
         service_state: Some(service::of_app(network, &cluster.project, app)),
         ..Observation::default()
     };
-    service::forward(fence, app, &routes::removals(&seen), false).await?;
+    service::forward(fence, app, &routes::removals(&observation), false).await?;
     service::bridge::delete(cluster, app).await;
     Ok(())
 }

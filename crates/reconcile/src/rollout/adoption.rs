@@ -19,13 +19,16 @@ pub(crate) async fn run(rollout: &mut Rollout<'_>) -> Result<(), Error> {
         return Ok(());
     }
     let listing = observe::list(cluster).await?;
-    let Adoption { work, stamps } = decide(spec, &listing, &rollout.work)?;
-    match rollout.record(work).await {
+    let Adoption {
+        rollout_record,
+        stamps,
+    } = decide(spec, &listing, &rollout.rollout_record)?;
+    match rollout.record(rollout_record).await {
         // The rollout of an older revision has just written the rollout record. Read the record again and retry.
         Err(Error::Store(StoreError::RecordTaken { .. })) => {
             rollout.catch_up().await?;
-            let again = decide(spec, &listing, &rollout.work)?;
-            rollout.record(again.work).await?;
+            let again = decide(spec, &listing, &rollout.rollout_record)?;
+            rollout.record(again.rollout_record).await?;
         }
         recorded => recorded?,
     }
@@ -38,11 +41,15 @@ pub(crate) async fn run(rollout: &mut Rollout<'_>) -> Result<(), Error> {
     Ok(())
 }
 
-fn decide(spec: &AppSpec, listing: &Listing, work: &RolloutRecord) -> Result<Adoption, Error> {
+fn decide(
+    spec: &AppSpec,
+    listing: &Listing,
+    rollout_record: &RolloutRecord,
+) -> Result<Adoption, Error> {
     let machine = listing.standalone.as_deref();
     let found = adoption::find_adoptable(&spec.name, &spec.adopts, &listing.instances);
-    let decided =
-        found.and_then(|found| adoption::decide(spec, &found, machine, work, clock::now()));
+    let decided = found
+        .and_then(|found| adoption::decide(spec, &found, machine, rollout_record, clock::now()));
     decided.map_err(|refused| {
         Error::Rollout(RolloutError::Adoption {
             app: spec.name.clone(),

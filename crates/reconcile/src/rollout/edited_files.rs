@@ -48,7 +48,7 @@ pub(crate) async fn edited_workloads(
     let target = Target::new(spec, &*facts::known(cluster).await?);
     let seen = observe::list(cluster)
         .await?
-        .of_app(&spec.name, &record.work);
+        .of_app(&spec.name, &record.rollout_record);
     let secrets = record.secrets_of(spec).cloned().unwrap_or_default();
     for workload in editors(spec, &seen) {
         let secrets = secrets.for_place(&workload.place);
@@ -74,7 +74,7 @@ pub async fn overwritten(
     let target = Target::new(spec, &*facts::known(cluster).await?);
     let seen = observe::list(cluster)
         .await?
-        .of_app(&spec.name, &record.work);
+        .of_app(&spec.name, &record.rollout_record);
     let old_secrets = record.secrets_of(before).cloned().unwrap_or_default();
     let mut paths = Vec::new();
     for workload in editors(before, &seen) {

@@ -31,15 +31,15 @@ impl Rollout<'_> {
             | Error::Rollout(RolloutError::Irreplaceable { .. }) => !is_agent,
             error => !(error.is_overtaken() || error.is_unanswered() || error.is_unavailable()),
         };
-        let mut work = self.work.clone();
+        let mut rollout_record = self.rollout_record.clone();
         // The agent doesn't repeat a failed attempt to spread an app.
-        work.relocations.clear();
+        rollout_record.relocations.clear();
         if self.scope == Scope::Declared && self.found.progress() != Progress::Done {
-            work.record_failed_attempt(&reason(error, [&self.secrets]), clock::now());
+            rollout_record.record_failed_attempt(&reason(error, [&self.secrets]), clock::now());
         }
-        if is_final && work != self.work {
+        if is_final && rollout_record != self.rollout_record {
             // Ignore a failed write, so that the caller reports the rollout's own error.
-            let _ = self.record(work).await;
+            let _ = self.record(rollout_record).await;
         }
     }
 }

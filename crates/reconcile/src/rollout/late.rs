@@ -16,8 +16,11 @@ pub(super) struct LateCreates {
 }
 
 impl LateCreates {
-    pub(super) fn new(work: &RolloutRecord) -> Self {
-        let recorded = work.slots.values().flat_map(|slot| &slot.workloads);
+    pub(super) fn new(rollout_record: &RolloutRecord) -> Self {
+        let recorded = rollout_record
+            .slots
+            .values()
+            .flat_map(|slot| &slot.workloads);
         let names = recorded.filter(|workload| !workload.pending_delete);
         Self {
             names: names.map(|workload| workload.name.clone()).collect(),

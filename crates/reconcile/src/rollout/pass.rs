@@ -129,7 +129,7 @@ impl<'r, 'a> Passes<'r, 'a> {
     async fn new(rollout: &'r mut Rollout<'a>, goal: Goal<'r>) -> Self {
         let mut memory = Memory::default();
         // If another process began this rollout, restart the health timers, because its clock may differ from ours.
-        memory.health.has_gap = rollout.found.work.revision == rollout.revision;
+        memory.health.has_gap = rollout.found.rollout_record.revision == rollout.revision;
         Self {
             goal,
             memory,
@@ -154,13 +154,16 @@ impl<'r, 'a> Passes<'r, 'a> {
 
     fn inputs<'s>(&'s self, observation: &'s Observation) -> Inputs<'s> {
         let Rollout {
-            spec, work, scope, ..
+            spec,
+            rollout_record,
+            scope,
+            ..
         } = &*self.rollout;
         let of_agent = self.limits.as_ref().map(|limits| Policy::Agent {
             scope: *scope,
             limits,
         });
-        Inputs::new(spec, observation, work, self.now)
+        Inputs::new(spec, observation, rollout_record, self.now)
             .with_memory(&self.memory)
             .with_policy(of_agent.unwrap_or(Policy::Unrestricted))
     }

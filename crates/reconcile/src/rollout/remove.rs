@@ -55,7 +55,7 @@ impl Rollout<'_> {
         let mut removal = Removal {
             deletes_data,
             edited: edited.and_then(Result::ok).unwrap_or_default(),
-            late: LateCreates::new(&self.work),
+            late: LateCreates::new(&self.rollout_record),
             has_unpacker: false,
         };
         Passes::run(self, Goal::Removed(&mut removal)).await?;
@@ -72,20 +72,24 @@ impl Removal {
         &mut self,
         rollout: &Rollout<'_>,
     ) -> Result<(Arc<Listing>, Observation), Error> {
-        let (cluster, app, work) = (rollout.cluster(), &rollout.spec.name, &rollout.work);
+        let (cluster, app, rollout_record) = (
+            rollout.cluster(),
+            &rollout.spec.name,
+            &rollout.rollout_record,
+        );
         // Read Incus's operations before its instances, so that a create that ends in between is not missed.
-        let busy = busy_instances(cluster, app, work).await?;
+        let busy = busy_instances(cluster, app, rollout_record).await?;
         let listing = observe::list(cluster).await?;
         let unpacker = unpack::instance_name(app);
         self.has_unpacker = listing.instances.iter().any(|one| one.name == unpacker);
-        let mut observation = listing.of_app(app, work);
-        if service::concerns(rollout.spec, work) {
+        let mut observation = listing.of_app(app, rollout_record);
+        if service::concerns(rollout.spec, rollout_record) {
             let mut network = service::network(cluster, &listing).await?;
             // The agent deletes the forwards that a failover has left, once that member returns.
             for left in listing
                 .instances
                 .iter()
-                .filter(|one| one.config.is_none() && work.abandoned.contains(&one.name))
+                .filter(|one| one.config.is_none() && rollout_record.abandoned.contains(&one.name))
             {
                 Arc::make_mut(&mut network)
                     .forwards
@@ -97,7 +101,7 @@ impl Removal {
         // The agent deletes what a failover has left, once that member returns.
         observation
             .unclear
-            .retain(|name| !work.abandoned.contains(name));
+            .retain(|name| !rollout_record.abandoned.contains(name));
         self.late.observe(&observation);
         Ok((listing, observation))
     }
@@ -113,7 +117,12 @@ impl Removal {
         if is_empty && !awaits_create {
             retry_transient(|| check_silent_members(rollout.cluster(), app, observation)).await?;
         }
-        let decision = removal::decide(rollout.spec, observation, &rollout.work, awaits_create);
+        let decision = removal::decide(
+            rollout.spec,
+            observation,
+            &rollout.rollout_record,
+            awaits_create,
+        );
         if decision.next != Next::Converged {
             rollout.deadline().check(app, Phase::Deleting.as_str())?;
         }
@@ -133,7 +142,7 @@ async fn check_silent_members(
     }
     let fleet = store::read_fleet(cluster).await?;
     let others = fleet.apps.iter().filter(|(name, _)| *name != app);
-    let works: Vec<&RolloutRecord> = others.map(|(_, record)| &record.work).collect();
+    let works: Vec<&RolloutRecord> = others.map(|(_, record)| &record.rollout_record).collect();
     let hidden = removal::unreachable_instances(app, observation, &works);
     if hidden.is_empty() {
         Ok(())

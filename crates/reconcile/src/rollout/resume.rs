@@ -66,18 +66,18 @@ pub(crate) async fn resume_with_known_facts(
     if record.is_destroyed() {
         return destroy::remove(context, record).await.map(drop);
     }
-    let Some((spec, mut work)) = scope.of(record) else {
+    let Some((spec, mut rollout_record)) = scope.of(record) else {
         return Ok(());
     };
     // Restart the health trials, because no process has checked the workloads since the rollout was interrupted.
-    work.restart_trials();
+    rollout_record.restart_trials();
     let secrets = stored_secrets(cluster, spec, record).await?;
     let published = Published {
         spec: retry_transient(|| image::pin(cluster, spec.clone())).await?,
         on_loss: OnLoss::Refuse,
         secrets,
         record: AppRecord {
-            work,
+            rollout_record,
             ..record.clone()
         },
     };

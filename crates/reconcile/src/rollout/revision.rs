@@ -51,7 +51,8 @@ pub(crate) async fn converge(
         spec.adopts.clear();
     }
     let stack =
-        retry_transient(|| stack_app::of_rollout(cluster, &spec, &published.record.work)).await?;
+        retry_transient(|| stack_app::of_rollout(cluster, &spec, &published.record.rollout_record))
+            .await?;
     if let Some(stack) = &stack {
         spec = spec.placed_in(stack);
     }
@@ -68,15 +69,15 @@ pub(crate) async fn converge(
     let Converged {
         observation,
         addresses,
-        work,
-        work_revision,
+        rollout_record,
+        record_number,
         is_partial,
     } = result?;
     resumed?;
     Ok(App {
         record: AppRecord {
-            work,
-            work_revision,
+            rollout_record,
+            record_number,
             ..published.record.clone()
         },
         observation,

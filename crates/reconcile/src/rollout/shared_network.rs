@@ -151,7 +151,7 @@ pub(crate) fn stop_clients<'a>(
                 || known
                     .apps
                     .get(app)
-                    .is_some_and(|one| one.work.by_name(owner).is_some())
+                    .is_some_and(|one| one.rollout_record.by_name(owner).is_some())
         }) {
             return Ok(());
         }
@@ -161,26 +161,32 @@ pub(crate) fn stop_clients<'a>(
             let Some(spec) = record.spec().filter(|_| record.network_of().is_some()) else {
                 continue;
             };
-            let seen = snapshot.app(app);
-            for workload in &seen.workloads {
-                let attachment = seen
+            let observation = snapshot.app(app);
+            for workload in &observation.workloads {
+                let attachment = observation
                     .nics
                     .get(&workload.name)
                     .and_then(|nics| nics.attachment.as_ref());
                 if !is_up(workload) || attachment.is_none_or(|one| one.owner != owner) {
                     continue;
                 }
-                let (name, grace) = (workload.name.clone(), grace_period(spec, &seen, workload));
+                let (name, grace) = (
+                    workload.name.clone(),
+                    grace_period(spec, &observation, workload),
+                );
                 let step = Step::Stop {
                     place: workload.place.clone(),
                     generation: workload.generation,
                     name: name.clone(),
                     grace,
                 };
-                let mut work = record.current_work();
-                record_stops(&mut work, &[step], &seen, clock::now());
+                let mut rollout_record = record.current_record();
+                record_stops(&mut rollout_record, &[step], &observation, clock::now());
                 fence.check_now().await?;
-                match Rollout::new(fence.context, spec, record).record(work).await {
+                match Rollout::new(fence.context, spec, record)
+                    .record(rollout_record)
+                    .await
+                {
                     // The owner's own rollout has not been overtaken, and repeats this step.
                     Err(error) if error.is_overtaken() => {
                         return Err(Error::refused(format!(

@@ -34,7 +34,7 @@ impl Rollout<'_> {
             return Ok(());
         };
         let listing = observe::list(self.cluster()).await?;
-        let seen = listing.of_app(&spec.name, &self.work);
+        let observation = listing.of_app(&spec.name, &self.rollout_record);
         let post = InstancePost {
             description: Helper::Unpack.description(&spec.name),
             r#type: spec.workload.kind.instance_type().to_owned(),
@@ -42,7 +42,7 @@ impl Rollout<'_> {
             profiles: Some(Vec::new()),
             ..InstancePost::new(name, Source::Fingerprint(fingerprint.clone()))
         };
-        for member in unpack::members(spec, &seen) {
+        for member in unpack::members(spec, &observation) {
             let create = instance::create(&self.cluster().project, &post);
             let created = self
                 .fence()

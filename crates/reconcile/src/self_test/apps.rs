@@ -94,8 +94,8 @@ impl Apps<'_> {
     /// Returns whether a script succeeds in the running workload of `app`.
     pub(super) async fn exec(self, app: &str, script: &str) -> Result<bool> {
         let cluster = &self.context.cluster;
-        let seen = read_basic(cluster).await?.app(app);
-        let running = seen
+        let observation = read_basic(cluster).await?.app(app);
+        let running = observation
             .workloads
             .iter()
             .find(|one| one.status == Status::Running);

@@ -92,9 +92,15 @@ async fn run_hooks(apps: Apps<'_>, subject: &Subject) -> Result {
 
 async fn read_log(apps: Apps<'_>, subject: &Subject) -> Result {
     let cluster = &apps.context.cluster;
-    let seen = read_basic(cluster).await?.app(&subject.server());
+    let observation = read_basic(cluster).await?.app(&subject.server());
     let mut text = String::new();
-    for segment in logs::segments(cluster, &seen, &Vec::from_iter(&seen.workloads)).await? {
+    for segment in logs::segments(
+        cluster,
+        &observation,
+        &Vec::from_iter(&observation.workloads),
+    )
+    .await?
+    {
         text += &parse::text(&Reader::default().read(cluster, &segment).await?);
     }
     ensure(

@@ -84,7 +84,7 @@ impl Survey {
             network: &self.network,
             observation: &self
                 .listing
-                .of_app(&spec.name, &self.fleet.app(&spec.name).work),
+                .of_app(&spec.name, &self.fleet.app(&spec.name).rollout_record),
             owner: &owner(&cluster.project, &spec.name),
         };
         let mut issues = port_conflicts(cluster, spec, &self.fleet, &self.network);

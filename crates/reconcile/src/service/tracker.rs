@@ -66,10 +66,10 @@ impl Tracker {
         let Inputs {
             spec,
             observation,
-            work,
+            rollout_record,
             ..
         } = *inputs;
-        let has_forwards = concerns(spec, work);
+        let has_forwards = concerns(spec, rollout_record);
         let has_links = observation.nics.values().any(|nics| !nics.links.is_empty());
         let checked_port = spec
             .health
@@ -127,7 +127,8 @@ impl Tracker {
         }
         if let Some(times) = drain_times {
             for workload in running() {
-                let is_leaving = (work.is_pending_delete(workload) || work.must_restart(workload))
+                let is_leaving = (rollout_record.is_pending_delete(workload)
+                    || rollout_record.must_restart(workload))
                     && !service_state.targets().contains(workload.name.as_str());
                 if !is_leaving {
                     self.run(workload).drain = None;
@@ -339,7 +340,7 @@ fn neighbours(
 async fn recorded(cluster: &Cluster, app: &str) -> Result<Vec<Ipv4Addr>, Error> {
     let fleet = store::known_fleet(cluster).await?;
     let others = fleet.apps.iter().filter(|(name, _)| *name != app);
-    let slots = others.flat_map(|(_, record)| record.work.slots.values());
+    let slots = others.flat_map(|(_, record)| record.rollout_record.slots.values());
     Ok(slots
         .filter_map(|slot| Some(slot.address.as_ref()?.ipv4))
         .collect())

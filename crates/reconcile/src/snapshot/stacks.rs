@@ -126,9 +126,15 @@ impl Snapshot {
             ..ObservedStack::default()
         };
         for (app, _) in self.fleet.apps_of(name) {
-            let seen = self.app(app);
-            let workloads = seen.workloads.into_iter().map(|one| (one.name, one.member));
-            let volumes = seen.volumes.into_iter().map(|one| (one.name, one.member));
+            let observation = self.app(app);
+            let workloads = observation
+                .workloads
+                .into_iter()
+                .map(|one| (one.name, one.member));
+            let volumes = observation
+                .volumes
+                .into_iter()
+                .map(|one| (one.name, one.member));
             let located = |(name, member)| Located { name, member };
             observed.workloads.extend(workloads.map(located));
             observed.app_volumes.extend(volumes.map(located));

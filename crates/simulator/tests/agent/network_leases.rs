@@ -57,8 +57,8 @@ async fn armed() -> Site {
 impl Site {
     /// Returns why `db` would not fail over by itself.
     async fn obstacle_to_failover(&self) -> Option<String> {
-        let look = snapshot::read_basic(&self.cluster).await.expect("a look");
-        outlook(&look.view("default"), &db()).err()
+        let snapshot = snapshot::read_basic(&self.cluster).await.expect("a look");
+        outlook(&snapshot.view("default"), &db()).err()
     }
 
     async fn expect_armed(&self) {

@@ -161,7 +161,7 @@ async fn a_deleted_workload_is_not_recreated_while_a_copy_uses_its_volume() {
         .await
         .expect_err("the copy is in the way");
     let uuid = site.fleet().await.apps["db"]
-        .work
+        .rollout_record
         .by_name("db-g0")
         .and_then(|(_, made)| made.uuid.clone())
         .expect("a uuid");

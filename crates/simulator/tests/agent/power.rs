@@ -73,7 +73,10 @@ async fn exclusive_replicas_restart_in_place_and_in_turns() {
         "{before:?} {after:?}"
     );
     assert_eq!(site.describe("pair"), ["pair-0-g0 v1", "pair-1-g0 v1"]);
-    assert_eq!(site.fleet().await.app("pair").work.crashes.last, None);
+    assert_eq!(
+        site.fleet().await.app("pair").rollout_record.crashes.last,
+        None
+    );
 }
 
 #[tokio::test(start_paused = true)]

@@ -122,12 +122,12 @@ impl Site {
 
     /// Returns the report of `homelabctl status`.
     async fn full_report(&self) -> Report {
-        let look = status::read(&self.cluster).await.expect("a look");
+        let snapshot = status::read(&self.cluster).await.expect("a look");
         let mut all = self.report().await;
         report::add(
             &mut all,
-            &look.view("default"),
-            &look.volume_findings("default"),
+            &snapshot.view("default"),
+            &snapshot.volume_findings("default"),
             None,
         );
         all

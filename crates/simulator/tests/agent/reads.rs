@@ -153,7 +153,7 @@ async fn an_empty_fleet_project_deletes_nothing() {
 #[tokio::test(start_paused = true)]
 async fn workloads_are_found_by_their_keys_after_the_work_record_is_lost() {
     let site = Site::with(&["web"]).await;
-    while let number @ 1.. = site.fleet().await.app("web").work_revision {
+    while let number @ 1.. = site.fleet().await.app("web").record_number {
         site.ask(
             &format!("DELETE /1.0/profiles/work.web.r{number}?project=homelab"),
             json!({}),

@@ -48,7 +48,10 @@ fn states(site: &Site) -> Vec<String> {
 async fn expect_back(site: &Site) {
     assert_eq!(states(site), ["web-g0 v1", "db-g0 v1"]);
     site.settles_within(60).await;
-    assert_eq!(site.fleet().await.app("db").work.crashes.last, None);
+    assert_eq!(
+        site.fleet().await.app("db").rollout_record.crashes.last,
+        None
+    );
     site.deploy("web", "v2").await;
 }
 

@@ -351,8 +351,8 @@ impl Site {
     }
 
     pub(crate) async fn acting(&self) -> Instance {
-        let look = snapshot::read_basic(&self.cluster).await.expect("a look");
-        let name = look
+        let snapshot = snapshot::read_basic(&self.cluster).await.expect("a look");
+        let name = snapshot
             .acting("default")
             .expect("an agent app")
             .expect("an acting agent")

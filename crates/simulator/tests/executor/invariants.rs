@@ -253,9 +253,10 @@ impl Judge {
             }
             *latest = number;
             self.is_record_lost = false;
-            let work = body["config"]["user.homelab-ops.work"].as_str();
-            let work: Value = serde_json::from_str(work.unwrap_or_default()).unwrap_or_default();
-            let lines = work["decided"].as_array().into_iter().flatten();
+            let rollout_record = body["config"]["user.homelab-ops.work"].as_str();
+            let rollout_record: Value =
+                serde_json::from_str(rollout_record.unwrap_or_default()).unwrap_or_default();
+            let lines = rollout_record["decided"].as_array().into_iter().flatten();
             let lines = lines.filter_map(|line| line.as_str().map(str::to_owned));
             let lines: Vec<String> = lines.collect();
             let told = lines

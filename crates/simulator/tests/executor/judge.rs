@@ -71,8 +71,9 @@ impl History {
     }
 
     fn record(&mut self, decided: &[&str]) {
-        let work = json!({ "decided": decided }).to_string();
-        let record = json!({ "name": "work.web.r1", "config": { "user.homelab-ops.work": work } });
+        let rollout_record = json!({ "decided": decided }).to_string();
+        let record =
+            json!({ "name": "work.web.r1", "config": { "user.homelab-ops.work": rollout_record } });
         let line = "POST /1.0/profiles?project=homelab";
         self.0.note_record('A', line, &record, 201);
     }

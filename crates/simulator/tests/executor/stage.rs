@@ -333,10 +333,10 @@ impl Stage {
 }
 
 /// Runs a process until it ends or is killed.
-async fn run(process: &Process, work: Work<'_>) -> End {
+async fn run(process: &Process, rollout_record: Work<'_>) -> End {
     tokio::select! {
         biased;
         () = process.killed.notified() => End::Killed,
-        ended = timeout(FOR_EVER, work) => ended.map_or(End::Never, End::Ended),
+        ended = timeout(FOR_EVER, rollout_record) => ended.map_or(End::Never, End::Ended),
     }
 }

@@ -18,7 +18,7 @@ pub(super) struct App<'a> {
     view: &'a FleetView<'a>,
     pub(super) spec: &'a AppSpec,
     record: &'a AppRecord,
-    seen: &'a Observation,
+    observation: &'a Observation,
 }
 
 impl<'a> App<'a> {
@@ -33,7 +33,7 @@ impl<'a> App<'a> {
             view,
             spec: record.spec()?,
             record,
-            seen: view.apps.get(name)?,
+            observation: view.apps.get(name)?,
         })
     }
 
@@ -46,8 +46,8 @@ impl<'a> App<'a> {
         } else {
             phase::of(&Inputs::new(
                 spec,
-                self.seen,
-                &self.record.current_work(),
+                self.observation,
+                &self.record.current_record(),
                 self.view.now,
             ))
         };
@@ -64,7 +64,7 @@ impl<'a> App<'a> {
                 .filter(|_| one.status == Status::Running),
             restarts: self
                 .record
-                .work
+                .rollout_record
                 .crashes
                 .restarts
                 .get(&one.name)
@@ -84,9 +84,9 @@ impl<'a> App<'a> {
                 .digest
                 .clone()
                 .filter(|_| image == running.image.reference.as_str()),
-            replicas: self.seen.places(spec.replicas).count(),
+            replicas: self.observation.places(spec.replicas).count(),
             healthy_replicas,
-            workloads: self.seen.workloads.iter().map(workload).collect(),
+            workloads: self.observation.workloads.iter().map(workload).collect(),
             endpoints: self.endpoints(),
         }
     }
@@ -95,7 +95,7 @@ impl<'a> App<'a> {
     fn running_spec(&self) -> &AppSpec {
         let is_rolled_back = matches!(self.record.progress(), store::Progress::Failed(_))
             && self
-                .seen
+                .observation
                 .workloads
                 .iter()
                 .all(|one| one.spec != self.spec.hash());
@@ -107,9 +107,9 @@ impl<'a> App<'a> {
 
     /// A kept root disk has the image of its creation, whatever the app declares now.
     fn image(&self) -> &str {
-        let mut workloads = self.seen.workloads.iter();
-        let kept =
-            workloads.find(|one| self.seen.kept.contains_key(&one.name) && !one.image.is_empty());
+        let mut workloads = self.observation.workloads.iter();
+        let kept = workloads
+            .find(|one| self.observation.kept.contains_key(&one.name) && !one.image.is_empty());
         kept.map_or(self.running_spec().image.reference.as_str(), |one| {
             &one.image
         })
@@ -129,9 +129,11 @@ impl<'a> App<'a> {
         let (name, hash) = (&self.spec.name, self.spec.hash());
         let progress = Progress {
             done: self.count_replicas(|one| {
-                one.spec == hash && self.is_healthy(one) && !self.record.work.is_on_trial(one)
+                one.spec == hash
+                    && self.is_healthy(one)
+                    && !self.record.rollout_record.is_on_trial(one)
             }),
-            total: self.seen.places(self.spec.replicas).count(),
+            total: self.observation.places(self.spec.replicas).count(),
         };
         Some(Change {
             object: format!("app {name}"),
@@ -163,25 +165,23 @@ impl<'a> App<'a> {
     fn is_healthy(&self, workload: &Workload) -> bool {
         workload.status == Status::Running
             && (workload.healthy_since.is_some() || self.is_rolled_back_unchecked(workload))
-            && self.seen.health.failure(&workload.name).is_none()
+            && self.observation.health.failure(&workload.name).is_none()
             && !is_cut_off(self.view, workload)
     }
 
     /// A rollback restarts the old workload without its health stamp. Without an agent, its earlier trial counts, as after a boot.
     fn is_rolled_back_unchecked(&self, workload: &Workload) -> bool {
         matches!(self.record.progress(), store::Progress::Failed(_))
-            && self.record.work.serves(workload)
+            && self.record.rollout_record.serves(workload)
             && workload.spec != self.spec.hash()
             && self.view.fleet.agent().is_none()
     }
 
     /// Counts the declared replicas that have a workload for which `matches` holds.
     fn count_replicas(&self, matches: impl Fn(&Workload) -> bool) -> usize {
-        let workloads = self
-            .seen
-            .workloads
-            .iter()
-            .filter(|one| self.seen.has_place(&one.place, self.spec.replicas) && matches(one));
+        let workloads = self.observation.workloads.iter().filter(|one| {
+            self.observation.has_place(&one.place, self.spec.replicas) && matches(one)
+        });
         workloads
             .map(|one| &one.place)
             .collect::<BTreeSet<_>>()
@@ -193,11 +193,11 @@ impl<'a> App<'a> {
         let mut specs = self
             .record
             .live_specs()
-            .filter(|spec| *spec == self.spec || self.seen.lan_address().is_some());
+            .filter(|spec| *spec == self.spec || self.observation.lan_address().is_some());
         let lan = specs.find_map(|spec| spec.networking.lan.as_ref());
         let ports = lan.map_or(self.spec.ports(), |lan| &lan.ports);
         let on_lan = lan.and_then(|lan| {
-            self.seen
+            self.observation
                 .lan_address()
                 .or(lan.address.map(|one| one.addr()))
         });
@@ -207,7 +207,7 @@ impl<'a> App<'a> {
                 .iter()
                 .map(|port| format!("{address}:{port}"))
                 .collect(),
-            None => routes::endpoints(self.seen),
+            None => routes::endpoints(self.observation),
         };
         let endpoint = |address: String| {
             let port = ports.iter().find(|port| {

@@ -51,17 +51,17 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
 /// Returns the attributes of an applied app. `private` has its lasting address by network.
 pub(super) fn observe(
     state: &Value,
-    seen: &Observation,
+    observation: &Observation,
     private: &BTreeMap<String, Ipv4Addr>,
 ) -> [(&'static str, Value); 4] {
     let peer = declared(state).peer();
     let endpoints = declared_endpoints(state, peer.as_ref()).unwrap_or_else(|| {
         match (
             peer.as_ref().and_then(|one| one.networking.lan.as_ref()),
-            seen.lan_address(),
+            observation.lan_address(),
             state.attr("endpoints"),
         ) {
-            (None, ..) => list(routes::endpoints(seen)),
+            (None, ..) => list(routes::endpoints(observation)),
             (Some(lan), Some(address), _) => list(lan.endpoints(address)),
             // The member doesn't answer.
             (Some(_), None, last @ Value::List(_)) => last.clone(),

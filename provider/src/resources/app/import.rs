@@ -19,17 +19,17 @@ use crate::{diagnose, owner};
 pub(super) fn imported_state(
     id: &str,
     cluster: &Cluster,
-    look: &Snapshot,
+    snapshot: &Snapshot,
 ) -> Result<Value, Diagnostic> {
     let refused =
         |detail: String| Diagnostic::error(format!("App {id} cannot be imported")).detail(detail);
     let Id { app, adopts } = adoption::parse(id).map_err(|error| refused(format!("{error}.")))?;
-    let record = look.fleet.apps.get(&app);
+    let record = snapshot.fleet.apps.get(&app);
     let entry = record.and_then(|record| record.entry.as_ref());
     let entry = entry.filter(|entry| entry.deleted.is_none());
     let adopts = match entry {
         _ if !adopts.is_empty() => adopts,
-        None => adoption::inherited_instances(&app, &look.listing.instances),
+        None => adoption::inherited_instances(&app, &snapshot.listing.instances),
         // An adoption that was interrupted has stored its instances.
         Some(entry) => adoption::pending(Some(entry), Some(&entry.owner), Vec::new()),
     };
@@ -51,7 +51,7 @@ pub(super) fn imported_state(
              exist yet. To import the app as it is:\n\n  tofu import ADDRESS {app}"
         ))),
         None => {
-            let found = find_adoptable(&app, &adopts, look)
+            let found = find_adoptable(&app, &adopts, snapshot)
                 .map_err(|reasons| refused(diagnose::adoption_refusals(&reasons)))?;
             adoption_state(&app, &found)
         }
@@ -110,10 +110,10 @@ fn adoption_state(app: &str, found: &[AdoptableInstance]) -> Result<Value, Diagn
 pub(super) fn find_adoptable(
     app: &str,
     adopts: &[String],
-    look: &Snapshot,
+    snapshot: &Snapshot,
 ) -> Result<Vec<AdoptableInstance>, Vec<Refusal>> {
-    let found = adoption::find_adoptable(app, adopts, &look.listing.instances);
-    let promised = claimed_by_other_apps(app, adopts, &look.fleet);
+    let found = adoption::find_adoptable(app, adopts, &snapshot.listing.instances);
+    let promised = claimed_by_other_apps(app, adopts, &snapshot.fleet);
     match (found, promised.is_empty()) {
         (Ok(found), true) => Ok(found),
         (Ok(_), false) => Err(promised),

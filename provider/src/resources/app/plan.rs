@@ -232,7 +232,10 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>, is_isolated: Option<b
         None => Value::Unknown,
     };
     mark_changed(plan, steps);
-    if private.as_ref().is_some_and(|seen| seen.work.is_stopped) {
+    if private
+        .as_ref()
+        .is_some_and(|seen| seen.rollout_record.is_stopped)
+    {
         plan.diagnostics.push(stays_stopped(&spec));
     } else if let Some(seen) = &private {
         // An apply that waits succeeds only if the app serves.
@@ -278,13 +281,13 @@ fn fill_after_import(plan: &mut Plan<'_>, spec: Option<&AppSpec>) {
 /// Predicts the steps of the apply, starting with adoptions.
 fn predict(spec: &AppSpec, seen: &Private) -> Result<Forecast, Vec<Refusal>> {
     let (mut steps, after) = adoption::forecast(spec, &seen.adopts, &seen.observation, seen.at)?;
-    let (moves, after, work) = moves::before_rollout(spec, seen, after);
+    let (moves, after, rollout_record) = moves::before_rollout(spec, seen, after);
     steps.extend(moves);
     let Forecast {
         steps: rollout,
         remaining,
-    } = forecast::when_started(&Inputs::new(spec, &after, &work, seen.at));
-    if seen.work.is_stopped {
+    } = forecast::when_started(&Inputs::new(spec, &after, &rollout_record, seen.at));
+    if seen.rollout_record.is_stopped {
         steps.push(format!(
             "stay stopped; `homelabctl start {}` rolls the changes out",
             spec.name
@@ -329,7 +332,7 @@ fn with_planned_digest(
     } else {
         seen.and_then(|seen| {
             let published = seen.spec.as_ref();
-            entry::previous_digest(published, &seen.work, &spec)
+            entry::previous_digest(published, &seen.rollout_record, &spec)
                 .or_else(|| seen.new_image.clone())
                 .or_else(|| seen.failed_digest(&spec))
         })
@@ -343,14 +346,19 @@ fn nothing_to_do(spec: &AppSpec, seen: &Private) -> bool {
         published.declares_same(spec) && published.is_isolated == spec.is_isolated
     });
     let converged = seen.applied_revision == seen.revision && seen.adopts.is_empty();
-    let has_work = if seen.work.is_stopped {
+    let has_work = if seen.rollout_record.is_stopped {
         seen.observation.workloads.iter().any(power::is_up)
             || seen
                 .spec
                 .as_ref()
                 .is_some_and(|published| published.image.digest != spec.image.digest)
     } else {
-        phase::has_work(&Inputs::new(spec, &seen.observation, &seen.work, seen.at))
+        phase::has_work(&Inputs::new(
+            spec,
+            &seen.observation,
+            &seen.rollout_record,
+            seen.at,
+        ))
     };
     published && seen.changed_login.is_none() && (seen.with_agent || converged && !has_work)
 }

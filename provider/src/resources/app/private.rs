@@ -28,7 +28,7 @@ pub(super) struct Private {
     pub(super) spec: Option<AppSpec>,
     pub(super) observation: Observation,
     /// The rollout record.
-    pub(super) work: RolloutRecord,
+    pub(super) rollout_record: RolloutRecord,
     /// The time of the refresh or apply.
     pub(super) at: Moment,
     /// The digest that the image's name points to now. Set only if the image's last rollout failed, because the next
@@ -119,9 +119,9 @@ impl Private {
                 .collect(),
             spec,
             observation: trim_observation(app, observation),
-            work: RolloutRecord {
+            rollout_record: RolloutRecord {
                 events: Vec::new(),
-                ..record.work.clone()
+                ..record.rollout_record.clone()
             },
             agent_settings: record
                 .resume_info()
@@ -156,7 +156,7 @@ impl Private {
         let written = declared.image.reference.as_str();
         let published = self.spec.as_ref();
         published.is_some_and(|published| published.names_same_image(declared))
-            && self.work.failed_image() == Some(written)
+            && self.rollout_record.failed_image() == Some(written)
     }
 
     /// Returns the current digest of the image of `declared`, if that image's last rollout failed.

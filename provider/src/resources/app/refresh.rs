@@ -48,21 +48,30 @@ impl App {
             .unwrap_or_default()
             .to_owned();
         match self.session.look(&cluster).await {
-            Ok(look) => {
-                let seen = look.app(&name);
-                let unasked = state::new_workloads(&seen, read.state.attr("workloads"));
+            Ok(snapshot) => {
+                let observation = snapshot.app(&name);
+                let unasked = state::new_workloads(&observation, read.state.attr("workloads"));
                 let looked_up = RefreshLookups {
                     addresses: rollout::addresses(&cluster, &unasked).await,
                     failed: self
-                        .failed_image(&cluster, look.fleet.apps.get(&name))
+                        .failed_image(&cluster, snapshot.fleet.apps.get(&name))
                         .await,
                     followed: self.followed_digest(&cluster, &mut read).await,
-                    remade: remade(&cluster, &name, &look).await,
+                    remade: remade(&cluster, &name, &snapshot).await,
                 };
-                self.observe((&name, seen), &cluster, &look, looked_up, &mut read);
+                self.observe(
+                    (&name, observation),
+                    &cluster,
+                    &snapshot,
+                    looked_up,
+                    &mut read,
+                );
                 read.diagnostics
                     .extend(self.session.warn_unrestricted_projects(&cluster).await);
-                if look.fleet.agent().is_some_and(|(agent, _)| agent == name)
+                if snapshot
+                    .fleet
+                    .agent()
+                    .is_some_and(|(agent, _)| agent == name)
                     && let Ok(server) = cluster.server().await
                 {
                     read.diagnostics
@@ -84,12 +93,12 @@ impl App {
         &self,
         (name, observation): (&str, Observation),
         cluster: &Cluster,
-        look: &Snapshot,
+        snapshot: &Snapshot,
         looked_up: RefreshLookups,
         read: &mut ReadState,
     ) {
         let nothing = AppRecord::default();
-        let record = look.fleet.apps.get(name).unwrap_or(&nothing);
+        let record = snapshot.fleet.apps.get(name).unwrap_or(&nothing);
         self.warn_unresponsive_members(&observation, &mut read.diagnostics);
         // The snapshot lists only the provider's Incus project, so it lacks the workloads of an app in any other.
         if let Some(elsewhere) = wrong_project_error(name, cluster, record, &read.state) {
@@ -97,7 +106,7 @@ impl App {
         }
         let adopts = import::pending(&read.state, record.entry.as_ref());
         if !adopts.is_empty() {
-            return observe_pending((name, cluster), &adopts, look, &observation, read);
+            return observe_pending((name, cluster), &adopts, snapshot, &observation, read);
         }
         let Some(entry) = &record.entry else {
             match observation.workloads.is_empty() {
@@ -114,7 +123,7 @@ impl App {
             return;
         };
         // A destroy deletes the rollout record last. Until then, keep the app in the state: its volumes may remain.
-        let is_gone = observation.workloads.is_empty() && record.work_revision == 0;
+        let is_gone = observation.workloads.is_empty() && record.record_number == 0;
         if entry.deleted.is_some() && is_gone {
             read.state = Value::Null;
             return;
@@ -126,9 +135,12 @@ impl App {
         }
         let phase = match (&entry.deleted, &entry.spec) {
             (Some(_), _) => Phase::Deleting,
-            (None, Some(spec)) => {
-                phase::of(&Inputs::new(spec, &observation, &record.work, look.at))
-            }
+            (None, Some(spec)) => phase::of(&Inputs::new(
+                spec,
+                &observation,
+                &record.rollout_record,
+                snapshot.at,
+            )),
             (None, None) => Phase::Unknown,
         };
         if entry.created.is_none() && entry.deleted.is_none() {
@@ -144,7 +156,7 @@ impl App {
         let workloads = state::workloads(&observation, &looked_up.addresses, &before);
         read.state.set_attr("workloads", workloads);
         for (attribute, value) in
-            super::addresses::observe(&read.state, &observation, &lasting(&look.fleet, name))
+            super::addresses::observe(&read.state, &observation, &lasting(&snapshot.fleet, name))
         {
             read.state.set_attr(attribute, value);
         }
@@ -169,7 +181,8 @@ impl App {
             .as_ref()
             .map_or_else(Vec::new, |spec| health::problems(spec, &observation, false));
         let reason = unhealthy.first().map(diagnose::describe_finding);
-        let last_error = Some(state::last_error(&record.work)).filter(|error| !error.is_null());
+        let last_error =
+            Some(state::last_error(&record.rollout_record)).filter(|error| !error.is_null());
         read.state
             .set_attr("last_error", last_error.unwrap_or_else(|| reason.into()));
         read.diagnostics
@@ -188,22 +201,34 @@ impl App {
         if let (Some(spec), Some(_)) = (&entry.spec, &looked_up.remade) {
             read.diagnostics.push(diagnose::image_replaced(spec));
         }
-        let acts = agent::warn(&self.session, cluster, look, name, &mut read.diagnostics);
+        let acts = agent::warn(
+            &self.session,
+            cluster,
+            snapshot,
+            name,
+            &mut read.diagnostics,
+        );
         let private = Private {
-            with_agent: acts && agent::is_at_work(record, phase, look.fleet.is_updating(name)),
+            with_agent: acts && agent::is_at_work(record, phase, snapshot.fleet.is_updating(name)),
             failed_image: looked_up.failed,
             followed: looked_up.followed,
             remade: looked_up.remade,
             isolated_stacks: record
                 .declared()
                 .and_then(|spec| spec.stack)
-                .filter(|stack| look.fleet.is_isolated(Some(stack)))
+                .filter(|stack| snapshot.fleet.is_isolated(Some(stack)))
                 .into_iter()
                 .collect(),
             changed_login: record
                 .spec()
                 .and_then(|spec| image::changed_login(cluster, spec, record)),
-            ..Private::new(name, record, &observation, look.at, look.cluster.clone())
+            ..Private::new(
+                name,
+                record,
+                &observation,
+                snapshot.at,
+                snapshot.cluster.clone(),
+            )
         };
         if !is_at_rest || Private::read(&read.private).is_none_or(|old| !old.plans_like(&private)) {
             read.private = private.write();
@@ -214,8 +239,8 @@ impl App {
     async fn failed_image(&self, cluster: &Cluster, record: Option<&AppRecord>) -> Option<String> {
         let record = record?;
         let published = record.entry.as_ref()?.spec.as_ref()?;
-        record.work.failure.as_ref()?;
-        if entry::previous_digest(Some(published), &record.work, published).is_some() {
+        record.rollout_record.failure.as_ref()?;
+        if entry::previous_digest(Some(published), &record.rollout_record, published).is_some() {
             return None;
         }
         match self.session.names.look_up(cluster, published).await {
@@ -294,13 +319,13 @@ pub(super) struct RefreshLookups {
 
 /// Returns the new digest of the image's alias or tag, if workloads are missing and the image that they used was
 /// deleted. Returns `None` otherwise, or if the lookup fails. The apply repeats a failed lookup.
-async fn remade(cluster: &Cluster, name: &str, look: &Snapshot) -> Option<String> {
-    let record = look.fleet.apps.get(name)?;
+async fn remade(cluster: &Cluster, name: &str, snapshot: &Snapshot) -> Option<String> {
+    let record = snapshot.fleet.apps.get(name)?;
     let published = record.entry.as_ref()?.spec.as_ref()?;
     let pinned = published.image.digest.as_ref()?;
-    let seen = look.listing.of_app(name, &record.work);
+    let observation = snapshot.listing.of_app(name, &record.rollout_record);
     // An image with `track = "follow"` is looked up on every refresh anyway.
-    if published.image.track == Track::Follow || has_every_workload(published, &seen) {
+    if published.image.track == Track::Follow || has_every_workload(published, &observation) {
         return None;
     }
     let renewed = image::renew(cluster, published, pinned.clone()).await;
@@ -326,12 +351,12 @@ fn wrong_project_error(
 fn observe_pending(
     (name, cluster): (&str, &Cluster),
     adopts: &[String],
-    look: &Snapshot,
+    snapshot: &Snapshot,
     observation: &Observation,
     read: &mut ReadState,
 ) {
     let nothing = AppRecord::default();
-    let record = look.fleet.apps.get(name).unwrap_or(&nothing);
+    let record = snapshot.fleet.apps.get(name).unwrap_or(&nothing);
     let stranger = |workload: &Workload| !adopts.contains(&workload.name);
     if record.entry.is_none() && observation.workloads.iter().any(stranger) {
         read.diagnostics.push(diagnose::missing_entry(
@@ -341,7 +366,7 @@ fn observe_pending(
         ));
         return;
     }
-    let found = match import::find_adoptable(name, adopts, look) {
+    let found = match import::find_adoptable(name, adopts, snapshot) {
         Ok(found) => found,
         // Only warn, so that other resources can still be planned. The apply refuses to adopt the instances.
         Err(refused) => {
@@ -354,7 +379,13 @@ fn observe_pending(
     read.state.set_attr("workloads", workloads);
     let private = Private {
         adopts: found,
-        ..Private::new(name, record, observation, look.at, look.cluster.clone())
+        ..Private::new(
+            name,
+            record,
+            observation,
+            snapshot.at,
+            snapshot.cluster.clone(),
+        )
     };
     read.private = private.write();
 }

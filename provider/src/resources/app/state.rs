@@ -180,8 +180,8 @@ pub(super) fn fill_unknown(planned: &Value, seen: &Value) -> Value {
 }
 
 /// Builds the `last_error` attribute from the rollout record.
-pub(super) fn last_error(work: &RolloutRecord) -> Value {
-    let failure = work.failure.as_ref().map(|failure| {
+pub(super) fn last_error(rollout_record: &RolloutRecord) -> Value {
+    let failure = rollout_record.failure.as_ref().map(|failure| {
         format!(
             "{}, generation {}, image {}: {}",
             failure.place, failure.generation, failure.image, failure.error

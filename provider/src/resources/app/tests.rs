@@ -43,10 +43,10 @@ fn entry() -> Entry {
     }
 }
 
-fn record(entry: Option<Entry>, work_revision: u64) -> AppRecord {
+fn record(entry: Option<Entry>, record_number: u64) -> AppRecord {
     AppRecord {
         entry,
-        work_revision,
+        record_number,
         ..AppRecord::default()
     }
 }

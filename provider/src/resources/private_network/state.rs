@@ -60,13 +60,17 @@ pub(super) fn set_outputs(state: &mut Value, record: &NetworkRecord) {
 
 pub(super) fn refresh(
     cluster: &Cluster,
-    look: &Snapshot,
+    snapshot: &Snapshot,
     facts: &Facts,
     read: &mut ReadState,
 ) -> Result<(), Error> {
     let name = name_of(&read.state).to_owned();
     let refuse = |why: &str| Err(Error::refused(why.to_owned()));
-    let record = match look.fleet.readable_network(&name).map_err(Error::refused)? {
+    let record = match snapshot
+        .fleet
+        .readable_network(&name)
+        .map_err(Error::refused)?
+    {
         None if cluster.client.is_ambiguous() => {
             return refuse(
                 "it may be on another cluster. Set `server_fingerprints` in the provider block",
@@ -100,8 +104,8 @@ pub(super) fn refresh(
     let bridge = bridge_name::of_network(&cluster.project, &name);
     let outdated = tunnels::outdated(
         &bridge,
-        &look.listing.instances,
-        &tunnels::members(&look.listing.urls),
+        &snapshot.listing.instances,
+        &tunnels::members(&snapshot.listing.urls),
     );
     let steps = [
         (record.phase != Phase::Active)

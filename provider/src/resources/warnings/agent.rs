@@ -39,16 +39,16 @@ pub(crate) async fn check_destroy(session: &Session, prior: &Value) -> Option<Di
 pub(crate) fn warn(
     session: &Session,
     cluster: &Cluster,
-    look: &Snapshot,
+    snapshot: &Snapshot,
     app: &str,
     diagnostics: &mut Diagnostics,
 ) -> bool {
-    for finding in look.fleet.blocking_findings() {
+    for finding in snapshot.fleet.blocking_findings() {
         if session.first_time(&finding.summary) {
             diagnostics.push(diagnose::unreadable_record(&finding));
         }
     }
-    if let Some(shutdown) = &look.fleet.shutdown
+    if let Some(shutdown) = &snapshot.fleet.shutdown
         && shutdown.suspends_operations()
     {
         if session.first_time("shutdown") {
@@ -56,7 +56,7 @@ pub(crate) fn warn(
         }
         return false;
     }
-    let Some(acting) = look.acting(&cluster.project) else {
+    let Some(acting) = snapshot.acting(&cluster.project) else {
         return false;
     };
     if let Err(finding) = &acting
@@ -64,10 +64,10 @@ pub(crate) fn warn(
     {
         diagnostics.push(diagnose::no_active_agent(finding));
     }
-    let hold = look.fleet.hold(app, look.at);
+    let hold = snapshot.fleet.hold(app, snapshot.at);
     let warning = hold.map(diagnose::on_hold);
     diagnostics.extend(warning.filter(|warning| session.first_time(&warning.summary)));
-    let spec = look.fleet.apps.get(app).and_then(AppRecord::spec);
+    let spec = snapshot.fleet.apps.get(app).and_then(AppRecord::spec);
     diagnostics.extend(
         spec.and_then(autorestart_key)
             .map(|key| diagnose::conflicting_restart_setting(app, key)),
@@ -87,7 +87,7 @@ pub(crate) fn is_at_work(record: &AppRecord, phase: Phase, is_updating: bool) ->
         // The agent takes a failed automatic update back by itself.
         Progress::Failed(_) => return is_updating,
         Progress::WithAgent => !record.is_destroyed(),
-        Progress::Done => record.work.by_agent && repairs,
+        Progress::Done => record.rollout_record.by_agent && repairs,
         _ => false,
     };
     works && !is_stuck

@@ -34,12 +34,12 @@ pub(crate) async fn of_member(
     config: &Value,
     prior: &Value,
 ) -> Option<Diagnostic> {
-    let (member, work) = prior
+    let (member, rollout_record) = prior
         .attr("name")
         .as_str()
         .zip(member_work(config, prior))?;
     let (cluster, look) = look(session).await?;
-    let noun = match work {
+    let noun = match rollout_record {
         // Incus can't remove the last member, so everything on it keeps running.
         MemberWork::Removal { .. } if look.listing.members.len() < 2 => return None,
         MemberWork::Removal { .. } => "removal",
@@ -47,7 +47,7 @@ pub(crate) async fn of_member(
         MemberWork::NetworkRestart => "restart of the network",
         MemberWork::Reboot => "reboot",
     };
-    let lines = work.describe(&look.view(&cluster.project), &look.stored_volumes, member);
+    let lines = rollout_record.describe(&look.view(&cluster.project), &look.stored_volumes, member);
     warning(
         format!("The {noun} of member {member} affects apps or jobs"),
         &lines,
@@ -60,10 +60,10 @@ pub(crate) async fn after_update(
     state: &Value,
     prior: &Value,
 ) -> Option<Diagnostic> {
-    member_work(state, prior).filter(|work| *work == MemberWork::Evacuation)?;
+    member_work(state, prior).filter(|rollout_record| *rollout_record == MemberWork::Evacuation)?;
     let member = prior.attr("name").as_str()?;
-    let look = Box::pin(snapshot::read_basic(cluster)).await.ok()?;
-    let down = left_by_evacuation(&look.view(&cluster.project), member)?;
+    let snapshot = Box::pin(snapshot::read_basic(cluster)).await.ok()?;
+    let down = left_by_evacuation(&snapshot.view(&cluster.project), member)?;
     let advice = format!(
         "To run one elsewhere, use `homelabctl move` with --allow-stop before you switch {member} off."
     );

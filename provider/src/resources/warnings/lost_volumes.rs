@@ -25,11 +25,11 @@ pub(crate) async fn refusals(
     else {
         return Diagnostics::new();
     };
-    let look = match Box::pin(session.look(&cluster)).await {
-        Ok(look) => look,
+    let snapshot = match Box::pin(session.look(&cluster)).await {
+        Ok(snapshot) => snapshot,
         Err(error) => return diagnose::cluster(&error).into(),
     };
-    let (fleet, stored) = (&look.fleet, &look.stored_volumes);
+    let (fleet, stored) = (&snapshot.fleet, &snapshot.stored_volumes);
     let (unit, app) = match kind(name.to_owned()) {
         Unit::App(_) => (fleet.unit_of(name), Some(name)),
         stack @ Unit::Stack(_) => (stack, None),

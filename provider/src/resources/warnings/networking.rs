@@ -45,15 +45,16 @@ async fn in_cluster(
     before: &Peer,
 ) -> Option<Diagnostics> {
     let cluster = session.cluster().ok()?;
-    let (look, facts) = (
+    let (snapshot, facts) = (
         session.look(&cluster).await.ok()?,
         facts::known(&cluster).await.ok()?,
     );
-    let (networking, fleet) = (&app.networking, &look.fleet);
+    let (networking, fleet) = (&app.networking, &snapshot.fleet);
     let (mut issues, mut warnings) = (check::project(networking, &facts), Vec::new());
     if let Some(lan) = &networking.lan
         && let Ok(uplinks) =
-            reconcile::networking::uplink::all(&cluster, &look.listing, lan.parent.as_deref()).await
+            reconcile::networking::uplink::all(&cluster, &snapshot.listing, lan.parent.as_deref())
+                .await
     {
         let is_automatic = match &app.stack {
             Some(stack) => session.stacks.protection(stack).map_or_else(

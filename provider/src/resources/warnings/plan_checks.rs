@@ -174,16 +174,16 @@ async fn new_stack(
         .stack
         .as_ref()
         .filter(|_| before.is_some_and(|before| before.stack != spec.stack))?;
-    let look = session.look(cluster).await.ok()?;
+    let snapshot = session.look(cluster).await.ok()?;
     let is_own = |one: &&StoredVolume| {
         !one.member.is_empty()
             && !one.users.is_empty()
             && one.config.get(key::APP) == Some(&spec.name)
     };
-    let home = &look.stored_volumes.iter().find(is_own)?.member;
-    let stored = || look.fleet.stack(stack)?.spec.as_ref()?.member.clone();
+    let home = &snapshot.stored_volumes.iter().find(is_own)?.member;
+    let stored = || snapshot.fleet.stack(stack)?.spec.as_ref()?.member.clone();
     let member = session.stacks.declared_member(stack).or_else(stored);
-    (look.listing.members.len() > 1 && member.as_ref() != Some(home)).then(|| {
+    (snapshot.listing.members.len() > 1 && member.as_ref() != Some(home)).then(|| {
         let warning = Diagnostic::warning(format!("The data of app {} is on member {home}", spec.name));
         let detail = format!("The apply refuses the app if stack {stack} is on another member. Set `member = {home:?}` on that stack.");
         warning.detail(detail).at("stack").into()

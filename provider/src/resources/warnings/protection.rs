@@ -24,24 +24,25 @@ pub(crate) async fn check_plan(
             .cluster()
             .ok()
             .filter(|_| protection.is_active() && !session.first_plan.has_ended())?;
-        let (look, facts) = (
+        let (snapshot, facts) = (
             session.look(&cluster).await.ok()?,
             facts::known(&cluster).await.ok()?,
         );
         let mut members = session.planned_members.names().clone();
         members.extend(
-            look.listing
+            snapshot
+                .listing
                 .members
                 .iter()
                 .map(|member| member.name.clone())
-                .chain(look.listing.standalone.clone()),
+                .chain(snapshot.listing.standalone.clone()),
         );
         let mut diagnostics = diagnose::issues(&advice::check(protection, &members, &facts));
         diagnostics.extend(diagnose::issues(&admit::check_fleet(
             unit,
             protection,
             &members,
-            &look.fleet,
+            &snapshot.fleet,
         )));
         let pools = pools
             .iter()

@@ -38,10 +38,10 @@ async fn of_earlier_app(session: &Session, config: &Value, prior: &Value) -> Dia
         return Diagnostics::new();
     };
     // The create itself reports a cluster that doesn't answer.
-    let Ok(look) = session.look(&cluster).await else {
+    let Ok(snapshot) = session.look(&cluster).await else {
         return Diagnostics::new();
     };
-    let mut left = changed_mounts::left_by_destroy(&spec, &look.stored_volumes);
+    let mut left = changed_mounts::left_by_destroy(&spec, &snapshot.stored_volumes);
     left.retain(|one| !consent::is_given(config, &one.data));
     of_mounts(session, config, left)
 }
@@ -140,9 +140,9 @@ pub(crate) async fn of_root_disk(
         &before.mounts,
         &before.workload.devices,
     ) {
-        let (facts, look) = (facts::known(cluster).await?, session.look(cluster).await?);
-        let is_stopped = look.fleet.app(&before.name).work.is_stopped;
-        let (spec, stored) = (known.unwrap_or(spec), &look.stored_volumes);
+        let (facts, snapshot) = (facts::known(cluster).await?, session.look(cluster).await?);
+        let is_stopped = snapshot.fleet.app(&before.name).rollout_record.is_stopped;
+        let (spec, stored) = (known.unwrap_or(spec), &snapshot.stored_volumes);
         left.extend(changed_mounts::first_kept(
             spec, before, &facts, stored, is_stopped,
         ));

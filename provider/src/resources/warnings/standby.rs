@@ -42,11 +42,11 @@ pub(crate) async fn check_stack(session: &Session, declared: &StackSpec) -> Diag
     if !needs_check(&declared.protection) {
         return Diagnostics::new();
     }
-    let Some((look, facts)) = read(session).await else {
+    let Some((snapshot, facts)) = read(session).await else {
         return Diagnostics::new();
     };
-    let stack = with_pools_of_fleet(declared, &look);
-    diagnose::issues(&admit::check_stack(&stack, &look.fleet, &facts))
+    let stack = with_pools_of_fleet(declared, &snapshot);
+    diagnose::issues(&admit::check_stack(&stack, &snapshot.fleet, &facts))
 }
 
 /// `planned` are the other apps of the same stack that this process has planned so far.
@@ -65,14 +65,14 @@ pub(crate) async fn check_app(
     if !is_needed {
         return Diagnostics::new();
     }
-    let Some((look, facts)) = read(session).await else {
+    let Some((snapshot, facts)) = read(session).await else {
         return Diagnostics::new();
     };
     let Some(Some(declared)) = declared else {
-        return diagnose::issues(&admit::check_app_in_fleet(spec, &look.fleet, &facts));
+        return diagnose::issues(&admit::check_app_in_fleet(spec, &snapshot.fleet, &facts));
     };
-    let stack = with_pools_of_fleet(&declared, &look);
-    let mut others = admit::published_apps(&stack.name, &look.fleet);
+    let stack = with_pools_of_fleet(&declared, &snapshot);
+    let mut others = admit::published_apps(&stack.name, &snapshot.fleet);
     others.retain(|other| planned.iter().all(|one| one.name != other.name));
     others.extend(planned);
     others.retain(|other| other.name != spec.name);
@@ -83,8 +83,8 @@ fn needs_check(protection: &Protection) -> bool {
     protection.has_auto_failover() || protection.has_short_interval()
 }
 
-fn with_pools_of_fleet(declared: &StackSpec, look: &Snapshot) -> StackSpec {
-    let entry = look.fleet.stack(&declared.name);
+fn with_pools_of_fleet(declared: &StackSpec, snapshot: &Snapshot) -> StackSpec {
+    let entry = snapshot.fleet.stack(&declared.name);
     with_published_defaults(declared, entry.and_then(|entry| entry.spec.as_ref()))
 }
 

@@ -18,7 +18,7 @@ impl Agent {
     pub(super) fn booted<'a>(
         &self,
         record: &AppRecord,
-        seen: &'a Observation,
+        observation: &'a Observation,
     ) -> Vec<&'a Workload> {
         // A share and the network of another app need steps around the start.
         let is_plain = record.progress() == Progress::Done
@@ -27,20 +27,23 @@ impl Agent {
             && record.spec().is_some_and(|spec| !spec.has_shares());
         let has_booted = |one: &&Workload| {
             let heard = self.stops.of(one, record.revision());
-            let stop = record.work.stop_of(one).or(heard.as_ref());
-            let mut others = seen.workloads.iter().filter(|other| other.name != one.name);
-            seen.missed_autostart.contains(&one.name)
-                && seen.started_by_agent.contains(&one.name)
+            let stop = record.rollout_record.stop_of(one).or(heard.as_ref());
+            let mut others = observation
+                .workloads
+                .iter()
+                .filter(|other| other.name != one.name);
+            observation.missed_autostart.contains(&one.name)
+                && observation.started_by_agent.contains(&one.name)
                 && stop.is_none_or(|stop| stop.by == StopCause::Itself)
                 && !one.released
-                && !record.work.is_pending_delete(one)
+                && !record.rollout_record.is_pending_delete(one)
                 && !one
                     .member
                     .iter()
                     .any(|member| record.stale_members.contains(member))
                 && others.all(|other| other.place != one.place)
         };
-        let workloads = seen.workloads.iter().filter(|_| is_plain);
+        let workloads = observation.workloads.iter().filter(|_| is_plain);
         workloads.filter(has_booted).collect()
     }
 }
@@ -48,7 +51,7 @@ impl Agent {
 /// Returns the names of the `booted` workloads that a rollout would start now.
 pub(super) fn due(
     record: &AppRecord,
-    seen: &Observation,
+    observation: &Observation,
     booted: &[&Workload],
     limits: &Limits,
     now: Moment,
@@ -56,8 +59,9 @@ pub(super) fn due(
     let Some(spec) = record.spec().filter(|_| !booted.is_empty()) else {
         return Vec::new();
     };
-    let (work, scope) = (record.current_work(), Scope::Declared);
-    let inputs = Inputs::new(spec, seen, &work, now).with_policy(Policy::Agent { scope, limits });
+    let (rollout_record, scope) = (record.current_record(), Scope::Declared);
+    let inputs = Inputs::new(spec, observation, &rollout_record, now)
+        .with_policy(Policy::Agent { scope, limits });
     let start = |(_, slot)| match slot {
         Slot::Stopped {
             workload,

@@ -105,7 +105,7 @@ fn runs(view: &FleetView<'_>, unit: &Unit) -> bool {
             .apps
             .get(app.as_str())
             .into_iter()
-            .flat_map(|seen| &seen.workloads);
+            .flat_map(|observation| &observation.workloads);
         view.fleet
             .apps
             .get(app)

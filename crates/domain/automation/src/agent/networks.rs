@@ -26,7 +26,7 @@ pub(super) fn tasks(view: &FleetView<'_>) -> Vec<(TaskKey, String, Option<Task>)
             .chain(&view.jobs)
             .filter(|(name, _)| visible_networks(view.fleet, name).contains(network));
         let running = readers
-            .flat_map(|(_, seen)| &seen.workloads)
+            .flat_map(|(_, observation)| &observation.workloads)
             .filter(|one| one.status == Status::Running);
         let starts = Vec::from_iter(running.map(|one| (&one.name, &one.started_at)));
         let version = format!("{:?} {starts:?}", Zone::of(network, view));

@@ -90,8 +90,8 @@ impl Agent {
             TaskKey::Restart | TaskKey::History | TaskKey::Reboot | TaskKey::RebootCheck => true,
         });
         let mut orders = BTreeMap::new();
-        for (app, seen) in &view.apps {
-            let order = self.app_order(view, app, seen, of_members.clone());
+        for (app, observation) in &view.apps {
+            let order = self.app_order(view, app, observation, of_members.clone());
             orders.extend(order.map(|order| (TaskKey::App((*app).to_owned()), order)));
         }
         for stack in view.fleet.stacks.keys() {
@@ -133,7 +133,7 @@ impl Agent {
             .filter(|(app, _)| view.fleet.hold(app, view.now).is_none());
         let workloads = apps
             .filter_map(|(app, _)| view.apps.get(app))
-            .flat_map(|seen| &seen.workloads);
+            .flat_map(|observation| &observation.workloads);
         let running = workloads.filter(|one| one.status == Status::Running);
         let starts: Vec<_> = running.map(|one| (&one.name, &one.started_at)).collect();
         (!starts.is_empty()).then(|| {
@@ -149,7 +149,7 @@ impl Agent {
         &mut self,
         view: &FleetView<'_>,
         app: &str,
-        seen: &Observation,
+        observation: &Observation,
         mut limits: Limits,
     ) -> Option<Order> {
         let record = view.fleet.apps.get(app)?;
@@ -160,17 +160,17 @@ impl Agent {
         for (rule, other) in
             operation::conflicts(view.fleet, Kind::Repair, &[Target::App(app)], view.now)
         {
-            let work = format!("{other} r{}", record.revision());
+            let rollout_record = format!("{other} r{}", record.revision());
             match rule {
                 // The agent still records who stops the workloads of an app on hold.
                 Rule::Wait if other.is_hold() => is_held = true,
-                Rule::TakeOver if self.has_ended(view, &work, other.run.as_deref()) => {}
+                Rule::TakeOver if self.has_ended(view, &rollout_record, other.run.as_deref()) => {}
                 _ => return None,
             }
         }
         if let Some(spec) = record.spec() {
             if !self.is_slow {
-                limits.fail_over_if_unserved(spec, seen);
+                limits.fail_over_if_unserved(spec, observation);
             }
             let may_return = |member: &String| {
                 self.booting.contains(member)
@@ -184,9 +184,9 @@ impl Agent {
             TaskKey::App(app.to_owned()),
             Version(record.revision().to_string()),
         );
-        let mut booted = self.booted(record, seen);
+        let mut booted = self.booted(record, observation);
         booted.retain(|_| !is_held && self.schedule.runs(&key, &version) == 0);
-        let noted = self.check_stops(record, seen, &booted, &mut limits, view.now);
+        let noted = self.check_stops(record, observation, &booted, &mut limits, view.now);
         // A workload that starts cut off gets no address from DHCP.
         for name in fence::closed_at_start(view, app, &self.hearing) {
             if limits.may_start.contains_key(name)
@@ -197,21 +197,21 @@ impl Agent {
                 limits.may_start.remove(name);
             }
         }
-        let workloads = boot::due(record, seen, &booted, &limits, view.now);
+        let workloads = boot::due(record, observation, &booted, &limits, view.now);
         let task = match noted {
-            Some(work) => Some(Task::Note {
+            Some(rollout_record) => Some(Task::Note {
                 record: Box::new(record.clone()),
-                work: Box::new(work),
+                rollout_record: Box::new(rollout_record),
             }),
             None if is_held || shared::awaited_owner(record, view).is_some() => None,
             None if !workloads.is_empty() => Some(Task::Start {
                 record: Box::new(record.clone()),
                 workloads,
             }),
-            None => self.resume(view, app, record, seen, &limits),
+            None => self.resume(view, app, record, observation, &limits),
         };
         let is_degraded = |scope| {
-            Assessment::of(scope, record, seen, &limits, view.now)
+            Assessment::of(scope, record, observation, &limits, view.now)
                 .is_some_and(|one| one.is_degraded)
         };
         let downtime = match &task {
@@ -235,7 +235,7 @@ impl Agent {
     pub(super) fn check_stops(
         &mut self,
         record: &AppRecord,
-        seen: &Observation,
+        observation: &Observation,
         booted: &[&Workload],
         limits: &mut Limits,
         now: Moment,
@@ -246,11 +246,11 @@ impl Agent {
         let revision = record.revision();
         let applying = is_unfinished(record).then_some(revision);
         let mut noted: Option<RolloutRecord> = None;
-        let stopped = seen
+        let stopped = observation
             .workloads
             .iter()
             .filter(|one| one.status == Status::Stopped);
-        for workload in stopped.filter(|one| !record.work.is_pending_delete(one)) {
+        for workload in stopped.filter(|one| !record.rollout_record.is_pending_delete(one)) {
             let (name, start) = (&workload.name, &workload.started_at);
             if booted.contains(&workload) {
                 let fact = format!("no event says who stopped {name} after {start}");
@@ -262,10 +262,11 @@ impl Agent {
                 }
                 continue;
             }
-            let recorded = record.work.stop_of(workload);
+            let recorded = record.rollout_record.stop_of(workload);
             let heard = self.stops.of(workload, revision).or_else(|| {
-                let delay = presumed_crash(spec, workload, seen, &record.work, now)
-                    .filter(|_| recorded.is_none())?;
+                let delay =
+                    presumed_crash(spec, workload, observation, &record.rollout_record, now)
+                        .filter(|_| recorded.is_none())?;
                 let fact = format!("no event says who stopped {name} after {start}");
                 self.timers.has_lasted(fact, delay).then(|| Stop {
                     by: StopCause::Itself,
@@ -285,9 +286,9 @@ impl Agent {
                 limits.may_start.insert(name.clone(), start.clone());
             }
             if let Some(stop) = heard.filter(|_| recorded.is_none()) {
-                let work = noted.get_or_insert_with(|| record.current_work());
-                work.by_agent = true;
-                work.record_stop(workload, stop);
+                let rollout_record = noted.get_or_insert_with(|| record.current_record());
+                rollout_record.by_agent = true;
+                rollout_record.record_stop(workload, stop);
             }
         }
         noted
@@ -299,10 +300,10 @@ impl Agent {
         view: &FleetView<'_>,
         app: &str,
         record: &AppRecord,
-        seen: &Observation,
+        observation: &Observation,
         limits: &Limits,
     ) -> Option<Task> {
-        let judge = |scope| Assessment::of(scope, record, seen, limits, view.now);
+        let judge = |scope| Assessment::of(scope, record, observation, limits, view.now);
         let is_due = retry_at(view.fleet, record)
             .is_some_and(|at| self.timers.has_elapsed(at.since(view.now)));
         let scope = match record.progress() {
@@ -313,7 +314,7 @@ impl Agent {
                 Scope::Declared
             }
             Progress::Failed(_) => Scope::Repairs,
-            Progress::Done if has_failed_upgrade(record, seen) => Scope::Repairs,
+            Progress::Done if has_failed_upgrade(record, observation) => Scope::Repairs,
             _ => Scope::Declared,
         };
         let outlook = judge(scope)?;
@@ -358,13 +359,13 @@ impl Assessment {
     fn of(
         scope: Scope,
         record: &AppRecord,
-        seen: &Observation,
+        observation: &Observation,
         limits: &Limits,
         now: Moment,
     ) -> Option<Self> {
-        let (spec, work) = scope.of(record)?;
-        let inputs =
-            Inputs::new(spec, seen, &work, now).with_policy(Policy::Agent { scope, limits });
+        let (spec, rollout_record) = scope.of(record)?;
+        let inputs = Inputs::new(spec, observation, &rollout_record, now)
+            .with_policy(Policy::Agent { scope, limits });
         // Ignore network forwards here: an outdated forward must not make the app count as degraded.
         let phase = phase::of_workloads(&inputs);
         Some(Self {
@@ -385,7 +386,7 @@ pub(super) fn retry_at(fleet: &Fleet, record: &AppRecord) -> Option<Moment> {
     let spec = record.spec()?;
     let is_harmless = spec.strategy() == Strategy::BlueGreen
         && !record
-            .work
+            .rollout_record
             .failure
             .as_ref()
             .is_some_and(|one| one.is_reload)
@@ -416,14 +417,15 @@ pub(super) fn is_newer_than_agent(fleet: &Fleet, record: &AppRecord) -> bool {
 
 /// Whether the agent has tried and failed to upgrade a workload of an exclusive app. The agent does such an upgrade
 /// when the apply had to skip the workload because its member was down.
-fn has_failed_upgrade(record: &AppRecord, seen: &Observation) -> bool {
+fn has_failed_upgrade(record: &AppRecord, observation: &Observation) -> bool {
     let spec = record
         .spec()
         .filter(|spec| spec.strategy() == Strategy::StopReplace);
-    spec.filter(|_| record.work.failure.is_some())
+    spec.filter(|_| record.rollout_record.failure.is_some())
         .is_some_and(|spec| {
             let hash = spec.hash();
-            seen.workloads
+            observation
+                .workloads
                 .iter()
                 .any(|one| one.status.is_reachable() && one.spec != hash)
         })

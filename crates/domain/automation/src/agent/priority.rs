@@ -160,9 +160,9 @@ impl Agent {
         let mut moves = view.fleet.moves.values();
         let is_down = moves
             .any(|(_, record)| record.abandons() && record.phase != Phase::CleaningUp)
-            || view.apps.iter().any(|(app, seen)| {
+            || view.apps.iter().any(|(app, observation)| {
                 let record = view.fleet.apps.get(*app);
-                record.is_some_and(|record| !self.booted(record, seen).is_empty())
+                record.is_some_and(|record| !self.booted(record, observation).is_empty())
             });
         is_down
             && !self
@@ -191,12 +191,12 @@ impl Agent {
 fn class(view: &FleetView<'_>, task: &Task, downtime: Downtime) -> Class {
     match task {
         Task::Start { record, workloads } => {
-            let seen = record
+            let observation = record
                 .spec()
                 .and_then(|spec| view.apps.get(spec.name.as_str()));
-            let first = seen
+            let first = observation
                 .zip(workloads.first())
-                .and_then(|(seen, name)| seen.workload(name));
+                .and_then(|(observation, name)| observation.workload(name));
             Class::Start(first.and_then(|one| one.member.clone()))
         }
         Task::Resume { .. } if downtime != Downtime::None => Class::Urgent,

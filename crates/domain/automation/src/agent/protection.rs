@@ -192,11 +192,11 @@ impl Agent {
                 }
             }
         }
-        [(TaskKey::RestoreTest, test), (TaskKey::Sweep, sweep)].map(|(key, work)| {
+        [(TaskKey::RestoreTest, test), (TaskKey::Sweep, sweep)].map(|(key, rollout_record)| {
             (
                 key,
                 String::new(),
-                work.map(|(unit, duty)| Task::Protect { unit, duty }),
+                rollout_record.map(|(unit, duty)| Task::Protect { unit, duty }),
             )
         })
     }

@@ -90,7 +90,7 @@ pub fn for_apps(view: &FleetView<'_>, only: Option<&[&str]>) -> Report {
 /// Returns the acting agent, or a finding that explains why no agent acts.
 pub fn acting<'a>(agents: &Agents<'a>, now: Moment) -> Result<&'a Workload, Box<Finding>> {
     let running = agents
-        .seen
+        .observation
         .workloads
         .iter()
         .filter(|one| one.status == Status::Running);

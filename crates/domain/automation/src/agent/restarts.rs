@@ -32,10 +32,10 @@ impl Agent {
         orders: &BTreeMap<TaskKey, Order>,
     ) -> Option<Task> {
         let mut due = Vec::new();
-        for (app, seen) in view
+        for (app, observation) in view
             .apps
             .iter()
-            .filter(|(_, seen)| seen.health.has_failure())
+            .filter(|(_, observation)| observation.health.has_failure())
         {
             let order = orders
                 .get(&TaskKey::App((*app).to_owned()))
@@ -46,30 +46,37 @@ impl Agent {
                         .as_ref()
                         .is_none_or(|name| !order.limits.closed.contains(name))
                 };
-                let turns = seen.workloads.iter().filter(is_open);
+                let turns = observation.workloads.iter().filter(is_open);
                 let turns = turns.filter_map(|one| {
-                    Some((self.turn(record, seen, one, view.now)?, record, seen, one))
+                    Some((
+                        self.turn(record, observation, one, view.now)?,
+                        record,
+                        observation,
+                        one,
+                    ))
                 });
                 due.extend(turns);
             }
         }
-        let (_, record, seen, workload) =
+        let (_, record, observation, workload) =
             due.into_iter().min_by(|one, other| one.0.cmp(&other.0))?;
-        let mut work = record.current_work();
+        let mut rollout_record = record.current_record();
         let text = format!("restart {}", workload.name);
         let event = self.author(view).event(
             EventKind::Restart,
             format!("app {}", record.spec()?.name),
             text,
         );
-        work.record_event(event.because("its health check failed"));
-        work.record_restart(workload, seen, view.now);
-        work.crashes.count_restart(&workload.name, seen);
+        rollout_record.record_event(event.because("its health check failed"));
+        rollout_record.record_restart(workload, observation, view.now);
+        rollout_record
+            .crashes
+            .count_restart(&workload.name, observation);
         Some(Task::Restart {
             record: Box::new(record.clone()),
-            work: Box::new(work),
+            rollout_record: Box::new(rollout_record),
             workload: workload.name.clone(),
-            grace: grace_period(record.spec()?, seen, workload),
+            grace: grace_period(record.spec()?, observation, workload),
         })
     }
 
@@ -77,19 +84,19 @@ impl Agent {
     fn turn(
         &mut self,
         record: &AppRecord,
-        seen: &Observation,
+        observation: &Observation,
         workload: &Workload,
         now: Moment,
     ) -> Option<Turn> {
         let spec = record
             .spec()
             .filter(|spec| spec.health.on_failure == OnFailure::Restart)?;
-        let checks = &seen.health.checks;
+        let checks = &observation.health.checks;
         let condition = checks
             .get(&workload.name)
             .filter(|one| one.verdict == Verdict::Unhealthy)?;
         let restarts = record
-            .work
+            .rollout_record
             .recent_restarts(workload, now)
             .map_or(0, |restarts| restarts.count);
         let fact = format!(

@@ -80,7 +80,7 @@ pub(super) fn role(
     {
         return Role::Follow;
     }
-    let before = agents.seen.workload(&lead.instance);
+    let before = agents.observation.workload(&lead.instance);
     if is_slow && before.is_some_and(|before| !before.status.is_reachable()) {
         return Role::Follow;
     }

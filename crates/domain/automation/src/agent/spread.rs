@@ -28,16 +28,16 @@ const QUIET_TIME: Duration = Duration::from_secs(60);
 
 /// Returns a replica that shares its member with other replicas, and the member that could take it.
 pub(crate) fn crowded<'a>(inputs: &Inputs<'a>) -> Option<(&'a Workload, String)> {
-    let (spec, seen): (_, &'a Observation) = (inputs.spec, inputs.observation);
+    let (spec, observation): (_, &'a Observation) = (inputs.spec, inputs.observation);
     if spec.strategy() != Strategy::BlueGreen || spec.stack.is_some() {
         return None;
     }
-    let (_, member) = seen
+    let (_, member) = observation
         .members
         .iter()
-        .map(|one| (placement::count_on(seen, &one.name), &one.name))
+        .map(|one| (placement::count_on(observation, &one.name), &one.name))
         .max()?;
-    let workload = seen
+    let workload = observation
         .workloads
         .iter()
         .rfind(|one| one.member.as_ref() == Some(member))?;
@@ -50,8 +50,9 @@ pub(crate) fn is_bound_to_member(spec: &AppSpec) -> bool {
 }
 
 /// Returns the time before which the agent doesn't move a replica again.
-pub(crate) fn not_before(work: &RolloutRecord, workload: &Workload) -> Option<Moment> {
-    work.spread
+pub(crate) fn not_before(rollout_record: &RolloutRecord, workload: &Workload) -> Option<Moment> {
+    rollout_record
+        .spread
         .get(&workload.place)
         .map(|at| at.plus(COOL_DOWN))
 }
@@ -70,36 +71,43 @@ impl Agent {
             && view
                 .apps
                 .values()
-                .all(|seen| seen.left_by_evacuation().next().is_none())
+                .all(|observation| observation.left_by_evacuation().next().is_none())
             && view.fleet.apps.values().all(|record| {
-                record.work.relocations.is_empty() || record.progress() != Progress::Done
+                record.rollout_record.relocations.is_empty() || record.progress() != Progress::Done
             });
-        let candidates = view
-            .apps
-            .iter()
-            .filter(|_| is_enabled)
-            .filter_map(|(app, seen)| {
-                let key = TaskKey::App((*app).to_owned());
-                let record = view
-                    .fleet
-                    .apps
-                    .get(*app)
-                    .filter(|record| record.progress() == Progress::Done)?;
-                let spec = record.spec().filter(|spec| !is_bound_to_member(spec))?;
-                orders.get(&key).filter(|order| {
-                    order.is_idle
-                        && view
-                            .members
-                            .iter()
-                            .all(|member| !order.limits.closed.contains(&member.name))
-                        && !seen.health.has_failure()
-                })?;
-                let (workload, to) = crowded(&Inputs::new(spec, seen, &record.work, view.now))?;
-                let targets = [Target::App(app), Target::AllMembers];
-                let may_move = not_before(&record.work, workload).is_none_or(|at| at <= view.now)
-                    && operation::blocker(view.fleet, Kind::Spread, &targets, view.now).is_none();
-                may_move.then_some((key, record, workload, to))
-            });
+        let candidates =
+            view.apps
+                .iter()
+                .filter(|_| is_enabled)
+                .filter_map(|(app, observation)| {
+                    let key = TaskKey::App((*app).to_owned());
+                    let record = view
+                        .fleet
+                        .apps
+                        .get(*app)
+                        .filter(|record| record.progress() == Progress::Done)?;
+                    let spec = record.spec().filter(|spec| !is_bound_to_member(spec))?;
+                    orders.get(&key).filter(|order| {
+                        order.is_idle
+                            && view
+                                .members
+                                .iter()
+                                .all(|member| !order.limits.closed.contains(&member.name))
+                            && !observation.health.has_failure()
+                    })?;
+                    let (workload, to) = crowded(&Inputs::new(
+                        spec,
+                        observation,
+                        &record.rollout_record,
+                        view.now,
+                    ))?;
+                    let targets = [Target::App(app), Target::AllMembers];
+                    let may_move = not_before(&record.rollout_record, workload)
+                        .is_none_or(|at| at <= view.now)
+                        && operation::blocker(view.fleet, Kind::Spread, &targets, view.now)
+                            .is_none();
+                    may_move.then_some((key, record, workload, to))
+                });
         let Some((key, record, workload, to)) = { candidates }.next() else {
             return;
         };
@@ -108,12 +116,15 @@ impl Agent {
             .has_lasted(format!("{} should move to {to}", workload.name), QUIET_TIME)
             && let Some(order) = orders.get_mut(&key)
         {
-            let mut work = record.current_work();
-            work.relocations = Relocation::of_all([workload], &to, "the replicas shared a member");
-            work.spread.insert(workload.place.clone(), view.now);
+            let mut rollout_record = record.current_record();
+            rollout_record.relocations =
+                Relocation::of_all([workload], &to, "the replicas shared a member");
+            rollout_record
+                .spread
+                .insert(workload.place.clone(), view.now);
             order.task = Some(Task::Note {
                 record: Box::new(record.clone()),
-                work: Box::new(work),
+                rollout_record: Box::new(rollout_record),
             });
         }
     }

@@ -73,7 +73,10 @@ impl Stops {
 
     /// Notes which workloads run.
     pub(super) fn observe(&mut self, view: &FleetView<'_>) {
-        let workloads = view.apps.values().flat_map(|seen| &seen.workloads);
+        let workloads = view
+            .apps
+            .values()
+            .flat_map(|observation| &observation.workloads);
         let has_run = |one: &&Workload| {
             one.status == Status::Running
                 || one.status.is_reachable() && self.seen_running.contains(&one.name)
@@ -115,20 +118,20 @@ impl Stops {
 pub(super) fn presumed_crash(
     spec: &AppSpec,
     workload: &Workload,
-    seen: &Observation,
-    work: &RolloutRecord,
+    observation: &Observation,
+    rollout_record: &RolloutRecord,
     now: Moment,
 ) -> Option<Duration> {
     // Incus gives up after three attempts, for example if a folder is on a NAS that boots slowly.
-    if seen.missed_autostart.contains(&workload.name) {
-        return Some(if seen.started_by_agent.contains(&workload.name) {
+    if observation.missed_autostart.contains(&workload.name) {
+        return Some(if observation.started_by_agent.contains(&workload.name) {
             STOP_EVENT_DELAY
         } else {
             AUTORESTART_TIMEOUT
         });
     }
     // The agent's restart has stopped the workload, but has failed to start it.
-    if work.is_restarting(workload) {
+    if rollout_record.is_restarting(workload) {
         return Some(STOP_EVENT_DELAY);
     }
     // A missing share fails the start. Incus then notes a start and a stop, and sends no event.
@@ -138,7 +141,7 @@ pub(super) fn presumed_crash(
     // At a boot, Incus's own start may have failed like that, with the health stamp still in place. And the apps of a
     // stack start in any order, so one may exit because its database isn't up yet.
     let depends_on_others = spec.has_shares() || spec.stack.is_some();
-    let is_recent = now.since(*seen.last_starts.get(&workload.name)?) < BOOT_WINDOW;
+    let is_recent = now.since(*observation.last_starts.get(&workload.name)?) < BOOT_WINDOW;
     (depends_on_others && workload.restarted && is_recent).then_some(STOP_EVENT_DELAY)
 }
 

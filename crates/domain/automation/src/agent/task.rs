@@ -13,7 +13,7 @@ pub enum Task {
     /// Writes a rollout record that says who has stopped a workload, or which workload must move.
     Note {
         record: Box<AppRecord>,
-        work: Box<RolloutRecord>,
+        rollout_record: Box<RolloutRecord>,
     },
     /// Starts workloads after a boot of their member.
     Start {
@@ -28,7 +28,7 @@ pub enum Task {
     /// Writes a rollout record that counts the restart, and then restarts an unhealthy workload.
     Restart {
         record: Box<AppRecord>,
-        work: Box<RolloutRecord>,
+        rollout_record: Box<RolloutRecord>,
         workload: String,
         /// The time after which the workload is killed.
         grace: Grace,

@@ -51,14 +51,14 @@ impl ClockReading {
     }
 }
 
-pub(super) fn check(seen: &Observation, facts: &Facts, report: &mut Report) {
+pub(super) fn check(observation: &Observation, facts: &Facts, report: &mut Report) {
     if facts.server.is_restricted {
         report.notes.push(Finding::new(
             "A restricted certificate can't check the members",
             "Ask an administrator to run `homelabctl doctor`.",
         ));
     }
-    for (name, error) in &seen.unreadable {
+    for (name, error) in &observation.unreadable {
         report.problems.push(Finding {
             reason: Some(error.clone()),
             ..Finding::new(
@@ -67,7 +67,7 @@ pub(super) fn check(seen: &Observation, facts: &Facts, report: &mut Report) {
             )
         });
     }
-    for machine @ Machine { name, .. } in &seen.machines {
+    for machine @ Machine { name, .. } in &observation.machines {
         if let Some(skew) = machine.clock.and_then(ClockReading::skew) {
             report.problems.push(Finding::new(
                 format!("The clock of {name} is {skew} this computer"),
@@ -85,7 +85,7 @@ pub(super) fn check(seen: &Observation, facts: &Facts, report: &mut Report) {
             ));
         }
     }
-    let unsaved = seen
+    let unsaved = observation
         .machines
         .iter()
         .filter(|one| one.incusos.as_ref().is_some_and(|os| !os.are_keys_saved));

@@ -44,7 +44,7 @@ impl SilentEndpoint {
     }
 }
 
-pub(super) fn check(seen: &Observation, facts: &Facts, report: &mut Report) {
+pub(super) fn check(observation: &Observation, facts: &Facts, report: &mut Report) {
     let devices = facts.profiles.get("default").into_iter().flatten();
     let default = devices
         .filter_map(|(name, device)| Some(Link::of(name, device)?.network))
@@ -59,7 +59,7 @@ pub(super) fn check(seen: &Observation, facts: &Facts, report: &mut Report) {
         name,
         status,
         config,
-    } in &seen.bridges
+    } in &observation.bridges
     {
         if matches!(status.as_str(), "Pending" | "Errored" | "Unavailable") {
             report.problems.push(Finding::new(
@@ -75,7 +75,7 @@ pub(super) fn check(seen: &Observation, facts: &Facts, report: &mut Report) {
             ));
         }
     }
-    for (app, silent) in &seen.silent_endpoints {
+    for (app, silent) in &observation.silent_endpoints {
         report.problems.push(Finding::new(
             format!("App {app} doesn't answer at {}", silent.endpoint),
             silent.advice(),

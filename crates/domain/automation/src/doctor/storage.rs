@@ -12,7 +12,7 @@ use domain_spec::app::Replicas;
 use super::{Observation, finding};
 use crate::usage::forecast;
 
-pub(super) fn check(seen: &Observation, fleet: &Fleet, facts: &Facts, report: &mut Report) {
+pub(super) fn check(observation: &Observation, fleet: &Fleet, facts: &Facts, report: &mut Report) {
     if !facts.pools.contains_key(&facts.storage_pool) {
         report.problems.push(Finding::new(
             format!("The storage pool {} does not exist", facts.storage_pool),
@@ -25,7 +25,7 @@ pub(super) fn check(seen: &Observation, fleet: &Fleet, facts: &Facts, report: &m
             format!("`incus storage show {name}` shows its status. Create it on every member, or delete it."),
         ));
     }
-    for machine in &seen.machines {
+    for machine in &observation.machines {
         for (pool, usage) in &machine.pools {
             report
                 .problems

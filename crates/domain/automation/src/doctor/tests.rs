@@ -6,14 +6,14 @@ use super::*;
 
 /// Returns the summaries that `change` adds to the report about one server with this Incus.
 fn added(version: &str, change: impl FnOnce(&mut Observation)) -> Vec<String> {
-    let summaries = |version: &str, seen: &Observation| {
+    let summaries = |version: &str, observation: &Observation| {
         let mut facts = Facts::default();
         facts.server.version = version.to_owned();
         facts
             .server
             .extensions
             .insert(Extension::OCI_PROCESS.name.to_owned());
-        let report = report(seen, &Fleet::default(), &facts);
+        let report = report(observation, &Fleet::default(), &facts);
         Vec::from_iter(
             report
                 .problems
@@ -22,11 +22,11 @@ fn added(version: &str, change: impl FnOnce(&mut Observation)) -> Vec<String> {
                 .map(|one| one.summary),
         )
     };
-    let mut seen = Observation::default();
-    let before = summaries("7.0.2", &seen);
-    seen.machines.push(machine("m1", version));
-    change(&mut seen);
-    let mut after = summaries(version, &seen);
+    let mut observation = Observation::default();
+    let before = summaries("7.0.2", &observation);
+    observation.machines.push(machine("m1", version));
+    change(&mut observation);
+    let mut after = summaries(version, &observation);
     after.retain(|one| !before.contains(one));
     after
 }

@@ -12,26 +12,27 @@ use super::Observation;
 /// The first OpenTofu with write-only attributes.
 const OLDEST_TOFU: [u32; 2] = [1, 11];
 
-pub(super) fn check(seen: &Observation, fleet: &Fleet, facts: &Facts, report: &mut Report) {
+pub(super) fn check(observation: &Observation, fleet: &Fleet, facts: &Facts, report: &mut Report) {
     let is_old = |version: &&String| {
         version
             .split('.')
             .map_while(|number| number.parse::<u32>().ok())
             .lt(OLDEST_TOFU)
     };
-    if let Some(version) = seen.tofu_version.as_ref().filter(is_old) {
+    if let Some(version) = observation.tofu_version.as_ref().filter(is_old) {
         report.problems.push(Finding::new(
             format!("OpenTofu {version} is too old"),
             "Install OpenTofu 1.11 or newer from https://opentofu.org.",
         ));
     }
-    if seen
+    if observation
         .machines
         .iter()
         .any(|one| one.incus_version != facts.server.version)
     {
         let versions = Vec::from_iter(
-            seen.machines
+            observation
+                .machines
                 .iter()
                 .map(|one| format!("{} on {}", one.incus_version, one.name)),
         );

@@ -106,7 +106,7 @@ pub fn on_member(view: &FleetView<'_>, member: &Option<String>) -> Vec<Target> {
     let mut targets = Vec::new();
     // The kill switch of a VPN app keeps the agent out, and its ports belong to its clients.
     let owners = BTreeSet::from_iter(view.fleet.network_owners());
-    for (app, seen) in &view.apps {
+    for (app, observation) in &view.apps {
         let record = view
             .fleet
             .apps
@@ -122,17 +122,19 @@ pub fn on_member(view: &FleetView<'_>, member: &Option<String>) -> Vec<Target> {
         let is_checked = |one: &&Workload| {
             one.member == *member
                 && one.healthy_since.is_some()
-                && !record.work.is_pending_delete(one)
-                && !record.work.frozen.contains(&one.name)
+                && !record.rollout_record.is_pending_delete(one)
+                && !record.rollout_record.frozen.contains(&one.name)
         };
-        for workload in seen.workloads.iter().filter(is_checked) {
+        for workload in observation.workloads.iter().filter(is_checked) {
             // An old generation keeps the check of its own spec.
             let mut specs = [latest].into_iter().chain(record.last_good());
             let own = specs.find(|spec| spec.hash() == workload.spec);
             let methods = match workload.status {
                 Status::Running => [
-                    own.and_then(|spec| check(spec, record, seen, workload, owners.contains(app))),
-                    endpoint(seen, workload).filter(|_| !owners.contains(app)),
+                    own.and_then(|spec| {
+                        check(spec, record, observation, workload, owners.contains(app))
+                    }),
+                    endpoint(observation, workload).filter(|_| !owners.contains(app)),
                 ],
                 Status::Other | Status::Failed => [Some(Method::NotRunning), None],
                 _ => continue,
@@ -158,12 +160,12 @@ pub fn on_member(view: &FleetView<'_>, member: &Option<String>) -> Vec<Target> {
 fn check(
     spec: &AppSpec,
     record: &AppRecord,
-    seen: &Observation,
+    observation: &Observation,
     workload: &Workload,
     has_clients: bool,
 ) -> Option<Method> {
     let name = &workload.name;
-    let nics = seen.nics.get(name).cloned().unwrap_or_default();
+    let nics = observation.nics.get(name).cloned().unwrap_or_default();
     let needs_lan_lease = nics.has_lan && spec.networking.uses_dhcp();
     (spec.health.check != Check::Running {} || needs_lan_lease).then(|| {
         Method::Check(Box::new(WorkloadCheck {
@@ -173,14 +175,14 @@ fn check(
             needs_lan_lease,
             has_own_kernel: spec.workload.kind == Kind::Vm,
             nics,
-            exec: spec.exec_options(seen.containers.get(name)),
+            exec: spec.exec_options(observation.containers.get(name)),
             secrets: record.secrets_of(spec).cloned().unwrap_or_default(),
         }))
     })
 }
 
-fn endpoint(seen: &Observation, workload: &Workload) -> Option<Method> {
-    let rules = seen
+fn endpoint(observation: &Observation, workload: &Workload) -> Option<Method> {
+    let rules = observation
         .service_state
         .as_ref()?
         .rules()
@@ -193,7 +195,7 @@ fn endpoint(seen: &Observation, workload: &Workload) -> Option<Method> {
     let ports = rules.map(|(listen, rule)| ForwardedPort {
         listen: SocketAddrV4::new(listen.address, rule.port.listen),
         target: SocketAddrV4::new(rule.target, rule.port.target),
-        is_isolated: seen.is_isolated(&workload.name),
+        is_isolated: observation.is_isolated(&workload.name),
     });
     let ports: Vec<_> = ports.collect();
     (!ports.is_empty()).then_some(Method::Endpoint(ports))

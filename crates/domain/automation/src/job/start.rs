@@ -53,11 +53,11 @@ pub struct Request {
 pub fn plan(
     view: &FleetView<'_>,
     (job, spec): (&JobRecord, &JobSpec),
-    seen: &Observation,
+    observation: &Observation,
     request: Request,
 ) -> Result<Run, Obstacle> {
     let number = job.runs.count + 1;
-    let (member, workload) = locate(view, spec, seen, request.trigger)?;
+    let (member, workload) = locate(view, spec, observation, request.trigger)?;
     Ok(Run {
         number,
         id: request.id,
@@ -97,12 +97,12 @@ type Location<'a> = (Option<String>, Option<(&'a str, &'a Workload)>);
 fn locate<'a>(
     view: &'a FleetView<'_>,
     spec: &'a JobSpec,
-    seen: &Observation,
+    observation: &Observation,
     trigger: Trigger,
 ) -> Result<Location<'a>, Obstacle> {
     check_operations(view, spec, trigger)?;
     match &spec.action {
-        Action::Container(container) => Ok((member_for(view, container, seen)?, None)),
+        Action::Container(container) => Ok((member_for(view, container, observation)?, None)),
         Action::Exec(exec) => {
             let workload = workload_for(view, exec)?;
             Ok((workload.member.clone(), Some((&exec.app, workload))))
@@ -138,7 +138,7 @@ fn check_operations(
 fn member_for(
     view: &FleetView<'_>,
     container: &AppSpec,
-    seen: &Observation,
+    observation: &Observation,
 ) -> Result<Option<String>, Obstacle> {
     let placement = match &container.stack {
         Some(name) => {
@@ -148,12 +148,12 @@ fn member_for(
         }
         None => container.placement.clone(),
     };
-    if seen.members.is_empty() {
+    if observation.members.is_empty() {
         return Ok(None);
     }
-    let names = seen.members.iter().map(|member| &member.name);
-    let eligible = names.filter(|name| is_eligible(seen, name, placement.as_ref()));
-    let chosen = eligible.min_by_key(|name| count_on(seen, name));
+    let names = observation.members.iter().map(|member| &member.name);
+    let eligible = names.filter(|name| is_eligible(observation, name, placement.as_ref()));
+    let chosen = eligible.min_by_key(|name| count_on(observation, name));
     chosen.cloned().map(Some).ok_or_else(|| {
         Obstacle::Unavailable(match placement.and_then(|placement| placement.member) {
             Some(member) => format!("member {member} is not available"),
@@ -165,9 +165,9 @@ fn member_for(
 fn workload_for<'a>(view: &'a FleetView<'_>, exec: &Exec) -> Result<&'a Workload, Obstacle> {
     let app = exec.app.as_str();
     let found = view.fleet.apps.get(app).zip(view.apps.get(app));
-    let serving = found.and_then(|(record, seen)| {
-        seen.workloads.iter().find(|one| {
-            let slot = record.work.slots.get(&one.place);
+    let serving = found.and_then(|(record, observation)| {
+        observation.workloads.iter().find(|one| {
+            let slot = record.rollout_record.slots.get(&one.place);
             one.status == Status::Running
                 && slot.is_some_and(|slot| slot.serving == Some(one.generation))
         })

@@ -75,7 +75,7 @@ pub fn next_step(view: &FleetView<'_>, spec: &AppSpec, record: &AppRecord) -> Op
         Progress::Done => Some(Step::Finish { digest }),
         Progress::Failed(attempt) => {
             let is_final = record
-                .work
+                .rollout_record
                 .failure
                 .as_ref()
                 .is_some_and(|failure| failure.revision == record.revision());
@@ -147,9 +147,9 @@ pub(super) fn newer_image<'a>(
 /// Whether all workloads of `unit` run.
 fn is_running(view: &FleetView<'_>, unit: &Unit) -> bool {
     unit.apps(view.fleet).iter().all(|app| {
-        view.apps.get(app.as_str()).is_some_and(|seen| {
-            !seen.workloads.is_empty()
-                && seen
+        view.apps.get(app.as_str()).is_some_and(|observation| {
+            !observation.workloads.is_empty()
+                && observation
                     .workloads
                     .iter()
                     .all(|one| one.status == Status::Running)

@@ -57,9 +57,10 @@ fn nearly_full(what: String, fill: Fill, help: &str) -> Option<Finding> {
 }
 
 /// Returns a note if a lack of memory has recently ended the app.
-pub(crate) fn killed(app: &str, work: &RolloutRecord, now: Moment) -> Option<Finding> {
-    let crash = work.crashes.last.as_ref()?;
-    let is_current = now.since(crash.at) < KILL_MEMORY && work.by_name(&crash.workload).is_some();
+pub(crate) fn killed(app: &str, rollout_record: &RolloutRecord, now: Moment) -> Option<Finding> {
+    let crash = rollout_record.crashes.last.as_ref()?;
+    let is_current =
+        now.since(crash.at) < KILL_MEMORY && rollout_record.by_name(&crash.workload).is_some();
     (crash.exit?.is_out_of_memory && is_current).then(|| out_of_memory("App", app).since(crash.at))
 }
 

@@ -25,31 +25,31 @@ pub(crate) struct App {
     pub(crate) seen: Vec<ListedInstance>,
     pub(crate) members: Vec<Member>,
     pub(crate) observation: Observation,
-    pub(crate) work: RolloutRecord,
+    pub(crate) rollout_record: RolloutRecord,
 }
 
 impl App {
     /// Builds the app named `app<number>`.
     pub(crate) fn new(number: u32, replicas: u32, stage: Stage) -> App {
         let (old, new) = (spec(number, replicas, "v1"), spec(number, replicas, "v2"));
-        let mut work = RolloutRecord::default();
+        let mut rollout_record = RolloutRecord::default();
         let mut seen = Vec::new();
         for ordinal in 0..replicas {
             let is_new = stage == Stage::Converged || ordinal < replicas / 2;
             let (spec, generation) = if is_new { (&new, 1) } else { (&old, 0) };
             let place = Place::Ordinal(ordinal);
             let one = instance(spec, &place, generation, ordinal % MEMBERS);
-            work.slots.insert(place, slot(&one, generation));
+            rollout_record.slots.insert(place, slot(&one, generation));
             seen.push(one);
         }
         let members: Vec<Member> = (0..MEMBERS).map(member).collect();
         App {
-            observation: of_app(&new.name, &seen, &members, &work),
+            observation: of_app(&new.name, &seen, &members, &rollout_record),
             spec: new,
             replicas,
             seen,
             members,
-            work,
+            rollout_record,
         }
     }
 }

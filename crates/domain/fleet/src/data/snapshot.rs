@@ -115,7 +115,7 @@ impl DataRecord {
                 .get(app.as_str())
                 .into_iter()
                 .chain(view.jobs.get(app.as_str()))
-                .flat_map(|seen| &seen.workloads);
+                .flat_map(|observation| &observation.workloads);
             workloads.any(|one| one.status == Status::Other && names.contains(&one.name))
         };
         (view.now.since(*at) < MAX_REQUEST_DELAY && freeze.workloads.iter().any(is_frozen))

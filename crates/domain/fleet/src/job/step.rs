@@ -150,12 +150,13 @@ impl Run {
 
     /// Whether Incus on the member of the run doesn't answer, so that the list says nothing about the instance.
     fn is_silent(&self, view: &FleetView<'_>, job: &str) -> bool {
-        let seen = self.observation(view, job);
+        let observation = self.observation(view, job);
         let mut members = view.members.iter();
         members
             .any(|one| Some(&one.name) == self.member.as_ref() && one.status == MemberStatus::Other)
-            || seen.is_some_and(|seen| {
-                seen.unclear.contains(&self.instance) || seen.workload(&self.instance).is_some()
+            || observation.is_some_and(|observation| {
+                observation.unclear.contains(&self.instance)
+                    || observation.workload(&self.instance).is_some()
             })
     }
 }
@@ -189,12 +190,12 @@ fn start_failure(error: &str, log: &str) -> String {
 
 /// Returns the containers of the runs of `job` that have ended. Their member was offline at that time.
 pub fn leftovers<'a>(view: &'a FleetView<'_>, job: &str) -> Vec<&'a str> {
-    let Some((record, seen)) = view.fleet.jobs.get(job).zip(view.jobs.get(job)) else {
+    let Some((record, observation)) = view.fleet.jobs.get(job).zip(view.jobs.get(job)) else {
         return Vec::new();
     };
     let current = record.runs.current.as_ref().map(|run| run.number);
     // The list may be newer than the record, and so have the container of a later run.
-    let ended = seen.workloads.iter().filter(|one| {
+    let ended = observation.workloads.iter().filter(|one| {
         one.status.is_reachable()
             && one.generation <= record.runs.count
             && Some(one.generation) != current

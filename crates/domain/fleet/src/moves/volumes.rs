@@ -21,11 +21,12 @@ pub struct Rename {
 impl MoveRecord {
     /// Returns the workloads on the old member, each with its app. The app that was created last comes first.
     pub fn old_workloads<'a>(&self, site: &'a Site) -> Vec<(&'a str, &'a Workload)> {
-        let all = site
-            .apps
-            .iter()
-            .rev()
-            .flat_map(|(app, seen)| seen.workloads.iter().map(move |one| (app.as_str(), one)));
+        let all = site.apps.iter().rev().flat_map(|(app, observation)| {
+            observation
+                .workloads
+                .iter()
+                .map(move |one| (app.as_str(), one))
+        });
         all.filter(|(_, one)| {
             (self.restore.is_some() || one.member.as_ref() == Some(&self.copy.from))
                 && self.place.iter().all(|place| *place == one.place)

@@ -47,16 +47,17 @@ impl Attachment {
 }
 
 /// Returns the value of [`Observation::detached`].
-pub fn detached(seen: &Observation, instances: &[ListedInstance]) -> BTreeSet<String> {
+pub fn detached(observation: &Observation, instances: &[ListedInstance]) -> BTreeSet<String> {
     let is_detached = |one: &&Workload| {
-        let attachment = seen
+        let attachment = observation
             .nics
             .get(&one.name)
             .and_then(|nics| nics.attachment.as_ref());
         one.status == Status::Running
             && attachment.is_some_and(|attachment| !attachment.holds(one, instances))
     };
-    seen.workloads
+    observation
+        .workloads
         .iter()
         .filter(is_detached)
         .map(|one| one.name.clone())

@@ -23,15 +23,15 @@ pub(super) fn of_app(
     app: &str,
     seen: &[&ListedInstance],
     members: &[Member],
-    work: &RolloutRecord,
+    rollout_record: &RolloutRecord,
 ) -> Observation {
     let mut observation = Observation {
         members: members.to_vec(),
         ..Observation::default()
     };
-    let mut recorded = work.index_by_name();
+    let mut recorded = rollout_record.index_by_name();
     // A failover has replaced these workloads. They count only once their member answers, to be deleted.
-    recorded.retain(|name, _| !work.abandoned.contains(*name));
+    recorded.retain(|name, _| !rollout_record.abandoned.contains(*name));
     for instance in seen {
         if instance
             .config
@@ -45,14 +45,16 @@ pub(super) fn of_app(
         match workload(app, instance, members, &recorded) {
             InstanceOwner::Ours(mut workload) => {
                 // A freeze for a snapshot must move no address and fail no check.
-                if workload.status == Status::Other && work.frozen.contains(&workload.name) {
+                if workload.status == Status::Other
+                    && rollout_record.frozen.contains(&workload.name)
+                {
                     workload.status = Status::Running;
                 }
                 let value = |key: &str| instance.config.as_ref()?.get(key);
-                let stored = work.workload_record(&workload.place, workload.generation);
+                let stored = rollout_record.workload_record(&workload.place, workload.generation);
                 if let Err(dispute) = check_identity(&workload.name, value(UUID), stored) {
                     if dispute.is_some()
-                        || originality(app, &workload, work, &BTreeSet::new()).named
+                        || originality(app, &workload, rollout_record, &BTreeSet::new()).named
                     {
                         observation
                             .copied
@@ -163,7 +165,7 @@ pub(super) fn of_app(
         .workloads
         .sort_by(|one, other| (&one.place, one.generation).cmp(&(&other.place, other.generation)));
     let adopted = adopted(seen);
-    separate_copies(app, &mut observation, work, &adopted);
+    separate_copies(app, &mut observation, rollout_record, &adopted);
     observation.adopted = adopted.into_iter().map(str::to_owned).collect();
     observation
 }
@@ -209,11 +211,11 @@ fn is_protected(instance: &ListedInstance) -> bool {
 fn separate_copies(
     app: &str,
     observation: &mut Observation,
-    work: &RolloutRecord,
+    rollout_record: &RolloutRecord,
     adopted: &BTreeSet<&str>,
 ) {
     let mut workloads: Vec<Workload> = Vec::with_capacity(observation.workloads.len());
-    let rank = |one: &Workload| originality(app, one, work, adopted);
+    let rank = |one: &Workload| originality(app, one, rollout_record, adopted);
     for workload in core::mem::take(&mut observation.workloads) {
         let place = |one: &Workload| (one.place.clone(), one.generation);
         let copy = match workloads.last_mut() {
@@ -247,11 +249,11 @@ struct Originality {
 fn originality(
     app: &str,
     workload: &Workload,
-    work: &RolloutRecord,
+    rollout_record: &RolloutRecord,
     adopted: &BTreeSet<&str>,
 ) -> Originality {
     let (place, generation) = (&workload.place, workload.generation);
-    let recorded = work.workload_record(place, generation);
+    let recorded = rollout_record.workload_record(place, generation);
     let names = [
         workload_name(app, None, generation),
         workload_name(app, Some(&place.key()), generation),

@@ -44,7 +44,7 @@ const VERBATIM_KEYS: [&str; 8] = [
 pub fn find<'a>(
     spec: &AppSpec,
     secrets: Option<&Secrets>,
-    seen: &Observation,
+    observation: &Observation,
     configs: impl Iterator<Item = (&'a String, &'a Config)>,
 ) -> BTreeMap<String, Edits> {
     if !matches!(
@@ -54,8 +54,8 @@ pub fn find<'a>(
         return BTreeMap::new();
     }
     let of_instance = |(name, config): (&String, &Config)| {
-        let workload = seen.workload(name)?;
-        if workload.released || !workload.ever_started || seen.adopted.contains(name) {
+        let workload = observation.workload(name)?;
+        if workload.released || !workload.ever_started || observation.adopted.contains(name) {
             return None;
         }
         let secrets = secrets.map(|all| all.for_place(&workload.place));
@@ -68,7 +68,7 @@ pub fn find<'a>(
             .chain(keys.map(|(key, value)| (key.clone(), value.as_str())))
             .filter(|(key, value)| text(config, key) != *value);
         let mut names = Vec::from_iter(keys.map(|(key, _)| key));
-        let devices = edited_devices(spec, seen.devices.get(name)?);
+        let devices = edited_devices(spec, observation.devices.get(name)?);
         let edits = Edits {
             has_disk: devices.iter().any(|(_, is_disk)| *is_disk),
             needs_restart: !devices.is_empty()
@@ -124,21 +124,21 @@ fn edited_devices(spec: &AppSpec, devices: &Devices) -> Vec<(String, bool)> {
 
 /// Returns the workloads whose root disk must outlive their replacement: adopted instances, and those that have run
 /// without one of their volumes. `specs` are those from which the app may have workloads.
-pub fn to_rescue(specs: &[&AppSpec], seen: &Observation) -> BTreeSet<String> {
+pub fn to_rescue(specs: &[&AppSpec], observation: &Observation) -> BTreeSet<String> {
     let lacks_disk = |workload: &Workload, spec: &AppSpec| {
-        let devices = seen.devices.get(&workload.name);
+        let devices = observation.devices.get(&workload.name);
         devices
             .is_some_and(|devices| data_disks(spec).any(|(name, _)| !devices.contains_key(&name)))
             && workload.spec.starts_with(&spec.hash())
     };
     let has_data = |workload: &&Workload| {
         workload.ever_started
-            && !seen.kept.contains_key(&workload.name)
-            && (seen.adopted.contains(&workload.name)
+            && !observation.kept.contains_key(&workload.name)
+            && (observation.adopted.contains(&workload.name)
                 || workload.spec.ends_with(DISK_MARK)
                 || specs.iter().any(|spec| lacks_disk(workload, spec)))
     };
-    let workloads = seen.workloads.iter().filter(has_data);
+    let workloads = observation.workloads.iter().filter(has_data);
     workloads.map(|workload| workload.name.clone()).collect()
 }
 

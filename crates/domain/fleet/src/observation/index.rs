@@ -78,7 +78,7 @@ impl Index {
         app: &str,
         seen: &[ListedInstance],
         members: &[Member],
-        work: &RolloutRecord,
+        rollout_record: &RolloutRecord,
     ) -> Observation {
         let positions = self
             .by_app
@@ -92,7 +92,7 @@ impl Index {
         Observation {
             load: self.load.clone(),
             units: Arc::clone(&self.units),
-            ..classify::of_app(app, &near, members, work)
+            ..classify::of_app(app, &near, members, rollout_record)
         }
     }
 }
@@ -102,9 +102,9 @@ pub fn of_app(
     app: &str,
     seen: &[ListedInstance],
     members: &[Member],
-    work: &RolloutRecord,
+    rollout_record: &RolloutRecord,
 ) -> Observation {
-    Index::new(seen).of_app(app, seen, members, work)
+    Index::new(seen).of_app(app, seen, members, rollout_record)
 }
 
 /// Returns the unit that an instance counts for. A user's own instance counts as an app. Our temporary ones, such as

@@ -36,7 +36,8 @@ pub fn is_being_checked(workload: &Workload, record: &AppRecord) -> bool {
         Progress::WithApply(_) | Progress::WithAgent
     );
     let has_ended = workload.status == Status::Stopped && workload.ever_started && !is_rolling_out;
-    let is_unproven = workload.healthy_since.is_none() || record.work.is_on_trial(workload);
+    let is_unproven =
+        workload.healthy_since.is_none() || record.rollout_record.is_on_trial(workload);
     let has_failed = matches!(record.progress(), Progress::Failed(_));
     is_unproven && !has_ended && !has_failed
 }
@@ -93,9 +94,13 @@ mod tests {
         assert!(!is_being_checked(&new, &record), "it has stopped");
 
         let new = workload(0, 1, Status::Running, true);
-        record.work.begin_trial(&new, Moment(0));
+        record.rollout_record.begin_trial(&new, Moment(0));
         assert!(is_being_checked(&new, &record), "one check has passed");
-        let slot = record.work.slots.get_mut(&new.place).expect("its slot");
+        let slot = record
+            .rollout_record
+            .slots
+            .get_mut(&new.place)
+            .expect("its slot");
         slot.serving = Some(1);
         assert!(!is_being_checked(&new, &record), "it serves");
     }

@@ -43,9 +43,9 @@ fn record_with(name: &str) -> RolloutRecord {
     }
 }
 
-fn workloads(there: &[&str], work: &RolloutRecord) -> (Vec<String>, Vec<String>) {
+fn workloads(there: &[&str], rollout_record: &RolloutRecord) -> (Vec<String>, Vec<String>) {
     let seen: Vec<ListedInstance> = there.iter().map(|words| seen(words)).collect();
-    let observation = of_app("web", &seen, &[], work);
+    let observation = of_app("web", &seen, &[], rollout_record);
     let name = |workload: &Workload| workload.name.clone();
     let ours = observation.workloads.iter().map(name).collect();
     (ours, observation.foreign.into_keys().collect())
@@ -159,13 +159,17 @@ fn an_adopted_instance_is_ours_only_under_its_original_name() {
 #[test]
 fn a_late_create_with_the_name_of_a_deleted_workload_is_no_dispute() {
     for (pending_delete, disputes) in [(true, 0), (false, 1)] {
-        let mut work = record_with("web-g0");
-        let stored = &mut work.slots.entry(Place::FIRST).or_default().workloads[0];
+        let mut rollout_record = record_with("web-g0");
+        let stored = &mut rollout_record
+            .slots
+            .entry(Place::FIRST)
+            .or_default()
+            .workloads[0];
         (stored.uuid, stored.pending_delete) = (Some("old".to_owned()), pending_delete);
         let mut late = seen("web-g0 web 0 g0");
         let config = late.config.get_or_insert_default();
         config.insert(UUID.to_owned(), "new".to_owned());
-        let observation = of_app("web", &[late], &[], &work);
+        let observation = of_app("web", &[late], &[], &rollout_record);
         assert_eq!(observation.disputes.len(), disputes);
         assert_eq!(observation.workloads.len(), 1 - disputes);
     }

@@ -127,8 +127,8 @@ impl Site {
     /// Returns the live volumes that a snapshot of `unit` covers, sorted by name.
     pub fn data_volumes(&self, unit: &Unit) -> Vec<StoredVolume> {
         let is_declared = |volume: &StoredVolume| {
-            self.specs().any(|(spec, seen)| {
-                let mut own = seen
+            self.specs().any(|(spec, observation)| {
+                let mut own = observation
                     .volumes
                     .iter()
                     .filter(|one| one.name == volume.name && one.pool == volume.pool);
@@ -147,7 +147,10 @@ impl Site {
         };
         let home = self.member_of_stack(unit);
         let is_kept = |volume: &StoredVolume| {
-            let mut of_apps = self.apps.iter().flat_map(|(_, seen)| &seen.volumes);
+            let mut of_apps = self
+                .apps
+                .iter()
+                .flat_map(|(_, observation)| &observation.volumes);
             home.is_none_or(|home| volume.is_on(home))
                 && (self.stack_volumes.contains(&volume.name)
                     || of_apps.any(|one| one.name == volume.name && one.pool == volume.pool))

@@ -35,11 +35,11 @@ pub use resume_info::ResumeInfo;
 /// Returns `None` after a failed rollout of that image, because the user may have rebuilt it under the same name.
 pub fn previous_digest(
     published: Option<&AppSpec>,
-    work: &RolloutRecord,
+    rollout_record: &RolloutRecord,
     declared: &AppSpec,
 ) -> Option<String> {
     let written = declared.image.reference.as_str();
-    let failed = work.failed_image() == Some(written);
+    let failed = rollout_record.failed_image() == Some(written);
     published?.digest_for(declared).filter(|_| !failed)
 }
 

@@ -42,9 +42,10 @@ impl FailedOutput {
     }
 
     /// Returns the place of the workload, if the app still has that place.
-    pub fn place(&self, spec: &AppSpec, seen: &Observation) -> Option<Place> {
+    pub fn place(&self, spec: &AppSpec, observation: &Observation) -> Option<Place> {
         let generation = self.workload.rsplit_once("-g")?.1.parse().ok()?;
-        seen.places(spec.replicas)
+        observation
+            .places(spec.replicas)
             .find(|place| spec.workload_name(place, generation) == self.workload)
     }
 }

@@ -152,7 +152,10 @@ impl Fleet {
 
     /// Returns the latest events, oldest first. With `app`, returns only those of that app and of its stack.
     pub fn events(&self, app: Option<&str>) -> Vec<&Event> {
-        let of_apps = self.apps.values().flat_map(|record| &record.work.events);
+        let of_apps = self
+            .apps
+            .values()
+            .flat_map(|record| &record.rollout_record.events);
         let mut events: Vec<&Event> = self.history.values().chain(of_apps).collect();
         if let Some(app) = app {
             let stack = self

@@ -34,7 +34,7 @@ impl Fleet {
     /// start the apps that have just a `backup`. Otherwise Incus is the safer choice, and a restore would gain nothing.
     fn project_of_spread_agents(&self) -> Option<&str> {
         let (_, agent) = self.agent()?;
-        let slots = agent.work.slots.values();
+        let slots = agent.rollout_record.slots.values();
         let is_spread = slots.filter(|slot| slot.serving.is_some()).count() > 1;
         let project = agent.entry.as_ref()?.project.as_deref();
         project.filter(|_| is_spread && agent.spec().is_some_and(|spec| spec.primary.is_none()))

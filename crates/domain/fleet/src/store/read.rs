@@ -153,7 +153,7 @@ fn add_numbered(
             let is_highest = fleet
                 .apps
                 .get(&name)
-                .is_none_or(|app| app.work_revision == 0);
+                .is_none_or(|app| app.record_number == 0);
             let highest = is_highest.then(|| profile.value::<RolloutRecord>(fleet));
             let app = fleet.apps.entry(name).or_default();
             app.add_record(number, || {

@@ -54,16 +54,16 @@ impl ShutdownRecord {
     pub fn stopped<'a>(&self, view: &'a FleetView<'_>) -> Vec<&'a Workload> {
         let mut stopped = Vec::new();
         for app in apps_by_unit(view).concat() {
-            let (record, seen) = (&view.fleet.apps[&app], &view.apps[app.as_str()]);
+            let (record, observation) = (&view.fleet.apps[&app], &view.apps[app.as_str()]);
             if record.must_stay_off() || view.fleet.switching_move(&app).is_some() {
                 continue;
             }
-            stopped.extend(seen.workloads.iter().filter(|one| {
+            stopped.extend(observation.workloads.iter().filter(|one| {
                 one.status == Status::Stopped
                     && self.workloads.get(&one.name) == Some(&one.started_at)
                     && !one.released
-                    && !record.work.is_pending_delete(one)
-                    && record.work.stop_of(one).is_none()
+                    && !record.rollout_record.is_pending_delete(one)
+                    && record.rollout_record.stop_of(one).is_none()
             }));
         }
         stopped
@@ -81,7 +81,10 @@ impl ShutdownRecord {
 /// Returns the shutdown that keeps the apps off now. In a fleet without an agent, the record outlasts the boot.
 pub fn current<'a>(view: &FleetView<'a>) -> Option<&'a ShutdownRecord> {
     let record = view.fleet.shutdown.as_ref()?;
-    let mut workloads = view.apps.values().flat_map(|seen| &seen.workloads);
+    let mut workloads = view
+        .apps
+        .values()
+        .flat_map(|observation| &observation.workloads);
     let is_current = record.suspends_operations()
         || workloads.all(|one| one.status != Status::Running) && !record.stopped(view).is_empty();
     is_current.then_some(record)
@@ -91,7 +94,7 @@ pub fn agent_starts(view: &FleetView<'_>) -> BTreeMap<String, String> {
     let agents = view
         .agents()
         .into_iter()
-        .flat_map(|all| &all.seen.workloads);
+        .flat_map(|all| &all.observation.workloads);
     agents
         .filter(|one| one.status == Status::Running)
         .filter_map(|one| Some((one.place.machine()?.to_owned(), one.started_at.clone())))

@@ -11,7 +11,7 @@ use crate::store::lead::LeadRecord;
 pub struct Agents<'a> {
     /// The stored record of the agent app.
     pub record: &'a AppRecord,
-    pub seen: &'a Observation,
+    pub observation: &'a Observation,
     /// The record that names the acting agent.
     pub lead: Option<&'a LeadRecord>,
 }
@@ -20,7 +20,7 @@ impl<'a> Agents<'a> {
     /// Returns the acting agent. Returns `None` if that agent has stopped or restarted, or if its member is Offline.
     pub fn holder(&self) -> Option<&'a Workload> {
         let lead = self.lead?;
-        let holder = self.seen.workload(&lead.instance)?;
+        let holder = self.observation.workload(&lead.instance)?;
         let runs = holder.status == Status::Running && holder.started_at == lead.start;
         ((runs || holder.status == Status::Unknown) && self.may_act(holder)).then_some(holder)
     }
@@ -43,7 +43,7 @@ impl<'a> Agents<'a> {
                     "the new agent became the acting agent, but then stopped or did not complete a pass"
                         .to_owned(),
                 ))
-            } else if !self.seen.ready.contains(&agent.name) {
+            } else if !self.observation.ready.contains(&agent.name) {
                 Some(Probe::Unhealthy(
                     "the agent has not read the cluster yet; check `socket` in the agent's `homelab_app`".to_owned(),
                 ))
@@ -56,7 +56,7 @@ impl<'a> Agents<'a> {
             }
         };
         let asked = self
-            .seen
+            .observation
             .workloads
             .iter()
             .filter(|one| probes.contains_key(&one.name));
@@ -71,18 +71,18 @@ impl<'a> Agents<'a> {
             && agent
                 .member
                 .as_ref()
-                .is_none_or(|member| self.seen.is_online(member))
-            && !self.record.work.is_pending_delete(agent)
+                .is_none_or(|member| self.observation.is_online(member))
+            && !self.record.rollout_record.is_pending_delete(agent)
             && !self.is_rejected(agent)
     }
 
     /// Whether `agent` is the new agent in an upgrade: the older generation that it replaces is still running.
     pub fn is_new(&self, agent: &Workload) -> bool {
-        self.seen.workloads.iter().any(|old| {
+        self.observation.workloads.iter().any(|old| {
             old.place == agent.place
                 && old.generation < agent.generation
                 && old.status == Status::Running
-                && !self.record.work.is_pending_delete(old)
+                && !self.record.rollout_record.is_pending_delete(old)
         })
     }
 
@@ -104,19 +104,19 @@ impl<'a> Agents<'a> {
     pub fn substitute(&self, member: &str) -> Option<&'a Workload> {
         let is_there = |agent: &Workload| agent.member.as_deref() == Some(member);
         self.holder().filter(|holder| is_there(holder))?;
-        self.seen.workloads.iter().find(|agent| {
+        self.observation.workloads.iter().find(|agent| {
             !is_there(agent)
                 && agent.status == Status::Running
-                && self.seen.ready.contains(&agent.name)
+                && self.observation.ready.contains(&agent.name)
                 && self.may_act(agent)
         })
     }
 
     /// Returns the upgraded agent that should replace `own` as the acting agent.
     pub fn successor(&self, own: &Workload) -> Option<&'a Workload> {
-        self.seen.workloads.iter().find(|agent| {
+        self.observation.workloads.iter().find(|agent| {
             agent.spec != own.spec
-                && self.seen.ready.contains(&agent.name)
+                && self.observation.ready.contains(&agent.name)
                 && self.is_on_trial(agent)
                 && self.may_act(agent)
         })

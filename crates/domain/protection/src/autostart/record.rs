@@ -46,20 +46,27 @@ pub fn updates(view: &FleetView<'_>) -> Vec<(Unit, Uuids)> {
 }
 
 /// Returns the entries of one app. A workload that doesn't answer keeps its entry, because nothing can change its config.
-fn of_app(record: &AppRecord, seen: &Observation, before: &Uuids, may_add: bool) -> Uuids {
+fn of_app(record: &AppRecord, observation: &Observation, before: &Uuids, may_add: bool) -> Uuids {
     let entry = |name: &String| {
         let old = before.get(name);
-        let uuid = match seen.workload(name).filter(|one| one.status.is_reachable()) {
+        let uuid = match observation
+            .workload(name)
+            .filter(|one| one.status.is_reachable())
+        {
             None => old,
-            Some(_) => seen.uuids.get(name).filter(|uuid| {
-                seen.started_by_agent.contains(name)
-                    && !seen.always_autostart.contains(name)
+            Some(_) => observation.uuids.get(name).filter(|uuid| {
+                observation.started_by_agent.contains(name)
+                    && !observation.always_autostart.contains(name)
                     && (may_add && record.forbids_autostart || old == Some(*uuid))
             }),
         };
         Some((name.clone(), uuid?.clone()))
     };
-    let workloads = record.work.slots.values().flat_map(|slot| &slot.workloads);
+    let workloads = record
+        .rollout_record
+        .slots
+        .values()
+        .flat_map(|slot| &slot.workloads);
     workloads.filter_map(|one| entry(&one.name)).collect()
 }
 
@@ -81,25 +88,31 @@ pub fn stays_off<'a>(
     })
 }
 
-fn app_stays_off(record: &AppRecord, seen: &Observation, recorded: &Uuids, home: &str) -> bool {
+fn app_stays_off(
+    record: &AppRecord,
+    observation: &Observation,
+    recorded: &Uuids,
+    home: &str,
+) -> bool {
     let is_recorded = |one: &Workload| {
-        let stored = record.work.workload_record(&one.place, one.generation);
+        let stored = record
+            .rollout_record
+            .workload_record(&one.place, one.generation);
         // An app that was destroyed and created again has the same names.
         recorded.get(&one.name).is_some_and(|uuid| {
             let stored = stored.and_then(|stored| stored.uuid.as_ref());
-            stored.map_or(record.work.serves(one), |stored| stored == uuid)
+            stored.map_or(record.rollout_record.serves(one), |stored| stored == uuid)
         })
     };
     // An apply during the outage changes the spec, but not the last good one.
     let is_declared_off = [record.spec(), record.last_good()]
         .iter()
         .all(|spec| spec.is_some_and(|spec| keys(spec).is_empty()));
-    let mut workloads = seen
-        .workloads
-        .iter()
-        .filter(|one| one.member.as_deref() == Some(home) && !record.work.is_pending_delete(one));
+    let mut workloads = observation.workloads.iter().filter(|one| {
+        one.member.as_deref() == Some(home) && !record.rollout_record.is_pending_delete(one)
+    });
     // Without a rollout record, the workloads on an offline member are unknown.
-    is_declared_off || !record.work.slots.is_empty() && workloads.all(is_recorded)
+    is_declared_off || !record.rollout_record.slots.is_empty() && workloads.all(is_recorded)
 }
 
 #[cfg(test)]
@@ -123,7 +136,7 @@ mod tests {
         };
         let slot = (Place::FIRST, serde_json::from_value(slot).expect("a slot"));
         record
-            .work
+            .rollout_record
             .slots
             .extend((!has("no-record")).then_some(slot));
         let mut workload = Workload::running("db-g0", Place::FIRST, Some("m1"));
@@ -131,14 +144,14 @@ mod tests {
             workload.status = Status::Lost;
         }
         let name = |is_listed: bool| is_listed.then(|| "db-g0".to_owned());
-        let seen = Observation {
+        let observation = Observation {
             workloads: Vec::from_iter((!has("unlisted")).then_some(workload)),
             uuids: uuids(Some("new")),
             started_by_agent: name(has("off")).into_iter().collect(),
             always_autostart: name(has("forced")).into_iter().collect(),
             ..Observation::default()
         };
-        (record, seen)
+        (record, observation)
     }
 
     fn uuids(uuid: Option<&str>) -> Uuids {

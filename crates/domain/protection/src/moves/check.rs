@@ -38,8 +38,9 @@ pub(super) fn all(plan: &Plan, site: &Site) -> Vec<Issue> {
     match site.members.iter().find(|member| member.name == *to) {
         Some(target) => {
             members(plan, site, target, &mut found);
-            site.specs()
-                .for_each(|(spec, seen)| app(plan, site, (spec, seen), target, &mut found));
+            site.specs().for_each(|(spec, observation)| {
+                app(plan, site, (spec, observation), target, &mut found)
+            });
         }
         None => {
             let names: Vec<&str> = site
@@ -124,7 +125,7 @@ fn members(plan: &Plan, site: &Site, target: &Member, found: &mut Found) {
 fn app(
     plan: &Plan,
     site: &Site,
-    (spec, seen): (&AppSpec, &Observation),
+    (spec, observation): (&AppSpec, &Observation),
     target: &Member,
     found: &mut Found,
 ) {
@@ -160,27 +161,27 @@ fn app(
             "Choose a member of that group, or change `placement.group`.",
         );
     }
-    if let Some(device) = seen.lacking.get(to) {
+    if let Some(device) = observation.lacking.get(to) {
         refuse(
             format!("Member {to} doesn't have the device {device} of app {name}"),
             "Choose another member.",
         );
-    } else if seen.without_qemu.contains(to) {
+    } else if observation.without_qemu.contains(to) {
         refuse(
             format!("Member {to} can't run virtual machines"),
             domain_workloads::hardware::qemu::ADVICE,
         );
-    } else if seen.forbidden.contains(to) {
+    } else if observation.forbidden.contains(to) {
         refuse(
             format!("The project may not use member {to}"),
             "The member is in none of the project's `restricted.cluster.groups`.",
         );
     }
-    let has_own_there = seen
+    let has_own_there = observation
         .workloads
         .iter()
         .any(|one| one.member.as_ref() == Some(to));
-    if !has_own_there && occupied_members(spec, &site.facts, seen).contains(to) {
+    if !has_own_there && occupied_members(spec, &site.facts, observation).contains(to) {
         refuse(
             format!("Another instance on {to} uses a host port or an address of app {name}"),
             "Choose another member.",
@@ -196,7 +197,7 @@ fn app(
         let own = plan
             .workloads
             .iter()
-            .filter(|one| seen.workload(&one.name).is_some());
+            .filter(|one| observation.workload(&one.name).is_some());
         found.extend(protected(site, own));
     }
 }
@@ -206,7 +207,7 @@ pub(super) fn protected<'a>(site: &Site, workloads: impl Iterator<Item = &'a Wor
     let is_protected = |one: &&Workload| {
         site.apps
             .iter()
-            .any(|(_, seen)| seen.protected.contains(&one.name))
+            .any(|(_, observation)| observation.protected.contains(&one.name))
     };
     let issue = |one: &Workload| {
         (
@@ -223,7 +224,7 @@ pub(super) fn other_users(site: &Site, volume: &StoredVolume) -> Found {
         // The table of operations decides about running jobs.
         let mut runs = site.fleet.current_runs();
         let mut observed = site.apps.iter().chain(&site.jobs);
-        observed.any(|(_, seen)| seen.workload(name).is_some())
+        observed.any(|(_, observation)| observation.workload(name).is_some())
             || runs.any(|(_, run)| run.instance == **name)
     };
     let issue = |user| {

@@ -21,9 +21,14 @@ pub(super) fn of_plan(plan: &Plan, site: &Site) -> Vec<String> {
     if plan.method.stops() {
         lines.extend(interruption::of_stop(fleet, &unit.apps(fleet)));
     }
-    for (spec, seen) in site.specs() {
+    for (spec, observation) in site.specs() {
         let is_replaced = |one: &Workload| plan.workloads.contains(one) && !migrates(spec, one);
-        lines.extend(root_disk::warnings(fleet, &spec.name, seen, is_replaced));
+        lines.extend(root_disk::warnings(
+            fleet,
+            &spec.name,
+            observation,
+            is_replaced,
+        ));
     }
     lines.extend(changed_endpoints(fleet, unit));
     lines.extend(expiring_snapshots(
@@ -67,7 +72,7 @@ pub fn describe_declared(
     let (fleet, apps) = (view.fleet, unit.apps(view.fleet));
     let leaves = |member: &str| !member.is_empty() && member != to;
     let observed = apps.iter().filter_map(|app| view.apps.get(app.as_str()));
-    let mut workloads = observed.flat_map(|seen| &seen.workloads);
+    let mut workloads = observed.flat_map(|observation| &observation.workloads);
     if !workloads.any(|one| one.member.as_deref().is_some_and(leaves)) {
         return Vec::new();
     }

@@ -119,10 +119,12 @@ fn member_of<'a>(view: &'a FleetView<'_>, unit: &Unit, place: &str) -> Option<&'
     match unit {
         Unit::Stack(name) => view.fleet.stack(name)?.spec.as_ref()?.member.as_deref(),
         Unit::App(name) => {
-            let (record, seen) = (view.fleet.apps.get(name)?, view.apps.get(name.as_str())?);
-            let mut workloads = seen.workloads.iter();
+            let (record, observation) = (view.fleet.apps.get(name)?, view.apps.get(name.as_str())?);
+            let mut workloads = observation.workloads.iter();
             workloads
-                .rfind(|one| one.place.key() == place && !record.work.is_pending_delete(one))?
+                .rfind(|one| {
+                    one.place.key() == place && !record.rollout_record.is_pending_delete(one)
+                })?
                 .member
                 .as_deref()
         }

@@ -109,7 +109,10 @@ impl RestoreRequest {
         self.check_members(site, &from, &to, &volumes, &mut reasons);
         // The workloads and volumes of an offline member stay until it returns.
         if site.is_reachable(&from) {
-            let workloads = site.apps.iter().flat_map(|(_, seen)| &seen.workloads);
+            let workloads = site
+                .apps
+                .iter()
+                .flat_map(|(_, observation)| &observation.workloads);
             let users = live
                 .iter()
                 .filter(|one| replaced.iter().any(|old| old.name == one.name));
@@ -242,9 +245,9 @@ impl RestoreRequest {
         }
         let is_allowed = |member: &&Member| {
             member.status == MemberStatus::Online
-                && site.specs().all(|(spec, seen)| {
+                && site.specs().all(|(spec, observation)| {
                     is_eligible(
-                        seen,
+                        observation,
                         &member.name,
                         spec.group().map(Placement::in_group).as_ref(),
                     )
@@ -261,7 +264,7 @@ impl RestoreRequest {
                 !member.schedulable,
                 site.apps
                     .first()
-                    .map(|(_, seen)| load(seen, &stacks, &member.name)),
+                    .map(|(_, observation)| load(observation, &stacks, &member.name)),
             )
         };
         site.members
@@ -280,7 +283,10 @@ impl RestoreRequest {
         volumes: &[Source],
         reasons: &mut Vec<String>,
     ) {
-        let apps = site.apps.iter().map(|(app, seen)| (app, seen));
+        let apps = site
+            .apps
+            .iter()
+            .map(|(app, observation)| (app, observation));
         if site
             .members
             .iter()

@@ -9,7 +9,7 @@ pub fn check_upload(view: &FleetView<'_>, app: &str, workload: &Workload) -> Res
     let now = view
         .apps
         .get(app)
-        .and_then(|seen| seen.workload(&workload.name));
+        .and_then(|observation| observation.workload(&workload.name));
     let cause = match operation::blocker(view.fleet, Kind::FileCopy, &[Target::App(app)], view.now)
     {
         Some(other) => format!("{other} has begun"),

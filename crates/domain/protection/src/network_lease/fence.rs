@@ -37,16 +37,25 @@ pub fn closed_at_start<'a>(
     app: &str,
     hearing: &Hearing,
 ) -> Vec<&'a String> {
-    let Some(seen) = view.apps.get(app).filter(|seen| !seen.guarded.is_empty()) else {
+    let Some(observation) = view
+        .apps
+        .get(app)
+        .filter(|observation| !observation.guarded.is_empty())
+    else {
         return Vec::new();
     };
     let record = view.fleet.holders.get(&view.fleet.unit_of(app));
     let holder = record
         .filter(|(_, record)| !record.fenced && hearing.present.contains(&record.boot))
         .map(|(_, record)| &record.member);
-    let closed = seen.workloads.iter();
+    let closed = observation.workloads.iter();
     // The hook of an agent guards no card.
-    let has_guard = |name| seen.guarded.get(name).is_some_and(|macs| !macs.is_empty());
+    let has_guard = |name| {
+        observation
+            .guarded
+            .get(name)
+            .is_some_and(|macs| !macs.is_empty())
+    };
     let closed = closed.filter(|one| has_guard(&one.name) && one.member.as_ref() != holder);
     closed.map(|one| &one.name).collect()
 }

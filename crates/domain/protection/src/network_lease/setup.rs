@@ -46,7 +46,11 @@ impl LeaseSetup {
         mut new_id: impl FnMut() -> LeaseId,
     ) -> (Vec<Step>, Option<LeaseMember>) {
         self.is_used = view.fleet.uses_network_leases();
-        let exists = |name: &str| view.apps.values().any(|seen| seen.workload(name).is_some());
+        let exists = |name: &str| {
+            view.apps
+                .values()
+                .any(|observation| observation.workload(name).is_some())
+        };
         self.unguardable.retain(|name, _| exists(name));
         let Some(node) = node else {
             let problem = self.problem.clone().filter(|_| !self.has_folder);

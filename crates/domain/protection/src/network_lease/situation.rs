@@ -109,11 +109,11 @@ pub(super) fn workloads_on<'a>(
     for app in unit.apps(view.fleet) {
         // An app that has joined a stack still has the records of its time alone.
         if view.fleet.unit_of(&app) == *unit
-            && let Some((app, seen)) = view.apps.get_key_value(app.as_str())
+            && let Some((app, observation)) = view.apps.get_key_value(app.as_str())
         {
-            let here = seen.workloads.iter();
+            let here = observation.workloads.iter();
             let here = here.filter(|one| one.member.as_deref() == Some(member));
-            found.extend(here.map(|one| (*app, seen, one)));
+            found.extend(here.map(|one| (*app, observation, one)));
         }
     }
     found

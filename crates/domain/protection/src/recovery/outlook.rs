@@ -123,20 +123,21 @@ impl Outlook {
             .apps
             .get(app)
             .filter(|record| !record.is_destroyed());
-        let (Some(record), Some(spec), Some(seen)) =
+        let (Some(record), Some(spec), Some(observation)) =
             (record, record.and_then(AppRecord::spec), view.apps.get(app))
         else {
             return Vec::new();
         };
-        let mut after = seen.clone();
+        let mut after = observation.clone();
         for failed in after.members.iter_mut().filter(|one| one.name == member) {
             failed.status = MemberStatus::Offline;
             after.architecture = Some(failed.architecture.clone());
         }
         let mut fates = Vec::new();
-        for (index, workload) in seen.workloads.iter().enumerate() {
+        for (index, workload) in observation.workloads.iter().enumerate() {
             let is_replaced = || {
-                seen.workloads
+                observation
+                    .workloads
                     .iter()
                     .any(|one| one.place == workload.place && one.generation > workload.generation)
             };
@@ -148,7 +149,7 @@ impl Outlook {
                 }
                 _ => fate(
                     view,
-                    &Inputs::new(spec, &after, &record.work, view.now),
+                    &Inputs::new(spec, &after, &record.rollout_record, view.now),
                     workload,
                 ),
             };

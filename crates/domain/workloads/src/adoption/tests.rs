@@ -151,8 +151,8 @@ fn adoption_starts_no_rollout() {
         }
     }
     // The result is the same if the rollout record is lost.
-    for work in [adoption.work, RolloutRecord::default()] {
-        let seen = observation::of_app("web", &there, &[], &work);
+    for rollout_record in [adoption.rollout_record, RolloutRecord::default()] {
+        let seen = observation::of_app("web", &there, &[], &rollout_record);
         assert_eq!(
             seen,
             Observation {
@@ -161,7 +161,7 @@ fn adoption_starts_no_rollout() {
                 ..after.clone()
             }
         );
-        let decision = roll(&Inputs::new(&spec, &seen, &work, now));
+        let decision = roll(&Inputs::new(&spec, &seen, &rollout_record, now));
         assert_eq!((decision.steps.len(), decision.next), (0, Next::Converged));
     }
     // If the apply is interrupted after it wrote the keys, the next apply still accepts the instances.
@@ -177,14 +177,14 @@ fn adopted_instance_upgrades_like_any_workload() {
     let (first, now) = (spec(Replicas::Count(1), alias()), Moment(10_000_000));
     let found = find_adoptable("web", &names("web-1"), &[seen("web-1 n1")]).expect("it is free");
     let (_, after) = forecast(&first, &found, &Observation::default(), now).expect("a place");
-    let work = decide(&first, &found, None, &RolloutRecord::default(), now)
+    let rollout_record = decide(&first, &found, None, &RolloutRecord::default(), now)
         .expect("a place")
-        .work;
+        .rollout_record;
     let second = spec(
         Replicas::Count(1),
         ImageReference::Alias("alpine/3.22".to_owned()),
     );
-    let steps = forecast::steps(&Inputs::new(&second, &after, &work, now));
+    let steps = forecast::steps(&Inputs::new(&second, &after, &rollout_record, now));
     assert_eq!(
         steps,
         [
@@ -221,7 +221,7 @@ fn instance_of_homelab_ops_keeps_its_generation() {
     let (_, after) = forecast(&first, &found, &before, now).expect("a place");
     let adoption = decide(&first, &found, None, &RolloutRecord::default(), now).expect("a place");
     assert_eq!(adoption.stamps[0].keys[key::GENERATION], "1");
-    let steps = |spec| forecast::steps(&Inputs::new(spec, &after, &adoption.work, now));
+    let steps = |spec| forecast::steps(&Inputs::new(spec, &after, &adoption.rollout_record, now));
     assert_eq!(steps(&first), [""; 0]);
     let second = spec(Replicas::Count(1), ImageReference::Alias("v2".to_owned()));
     assert_eq!(steps(&second)[0], "replica 0: create generation 2 from v2");

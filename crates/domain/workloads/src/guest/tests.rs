@@ -79,17 +79,21 @@ fn the_plan_warns_once_about_the_variables_of_a_virtual_machine() {
 
 #[test]
 fn strict_mode_fails_a_machine_that_serves_only_after_an_edit() {
-    let (spec, mut work) = (machine(), RolloutRecord::default());
+    let (spec, mut rollout_record) = (machine(), RolloutRecord::default());
     let workload = Workload {
         spec: spec.hash(),
         ..Workload::running("box-g0", Place::FIRST, None)
     };
     let expected = Expectations::of(&spec, true);
-    assert!(expected.apply_to(&workload, &spec, &work, None));
-    work.slots.entry(Place::FIRST).or_default().serving = Some(workload.generation);
-    assert!(!expected.apply_to(&workload, &spec, &work, None));
+    assert!(expected.apply_to(&workload, &spec, &rollout_record, None));
+    rollout_record
+        .slots
+        .entry(Place::FIRST)
+        .or_default()
+        .serving = Some(workload.generation);
+    assert!(!expected.apply_to(&workload, &spec, &rollout_record, None));
     let edited = KeptState::Edited {
         revert_restarts: true,
     };
-    assert!(expected.apply_to(&workload, &spec, &work, Some(edited)));
+    assert!(expected.apply_to(&workload, &spec, &rollout_record, Some(edited)));
 }

@@ -10,25 +10,25 @@ pub const ADVICE: &str = "Incus has found no working QEMU or KVM there, and `inc
     virtualization in the firmware, install QEMU, and restart Incus.";
 
 /// Records that `server` reports no QEMU. An up-to-date machine that runs there stays.
-pub fn exclude(spec: &AppSpec, seen: &mut Observation, server: &str) {
-    let mut running = seen
+pub fn exclude(spec: &AppSpec, observation: &mut Observation, server: &str) {
+    let mut running = observation
         .workloads
         .iter()
         .filter(|one| one.status == Status::Running && one.spec == spec.hash());
     if !running.any(|one| one.member.as_deref().is_none_or(|member| member == server)) {
-        seen.forbidden.insert(server.to_owned());
-        seen.without_qemu.insert(server.to_owned());
+        observation.forbidden.insert(server.to_owned());
+        observation.without_qemu.insert(server.to_owned());
     }
 }
 
 /// Refuses a virtual machine that its member, or each member, can't run.
-pub(crate) fn check(spec: &AppSpec, seen: &Observation) -> Option<Issue> {
-    seen.without_qemu.first()?;
-    let lacks = |name: &str| seen.without_qemu.contains(name);
+pub(crate) fn check(spec: &AppSpec, observation: &Observation) -> Option<Issue> {
+    observation.without_qemu.first()?;
+    let lacks = |name: &str| observation.without_qemu.contains(name);
     let summary = match spec.member() {
-        _ if seen.members.is_empty() => "The server can't run virtual machines".to_owned(),
+        _ if observation.members.is_empty() => "The server can't run virtual machines".to_owned(),
         Some(member) if lacks(member) => format!("Member {member} can't run virtual machines"),
-        _ if members_to_ask(seen).iter().all(|name| lacks(name)) => {
+        _ if members_to_ask(observation).iter().all(|name| lacks(name)) => {
             "No member can run virtual machines".to_owned()
         }
         _ => return None,
@@ -47,15 +47,15 @@ mod tests {
     #[test]
     fn a_virtual_machine_avoids_members_without_qemu_and_needs_one_with_it() {
         let members = ["m1", "m2"].map(|name| Member::with_status(name, MemberStatus::Online));
-        let mut seen = Observation {
+        let mut observation = Observation {
             members: members.into(),
             ..Observation::default()
         };
-        exclude(&machine(), &mut seen, "m1");
-        assert_eq!(Vec::from_iter(&seen.forbidden), ["m1"]);
-        assert_eq!(check(&machine(), &seen), None);
-        exclude(&machine(), &mut seen, "m2");
-        let issue = check(&machine(), &seen).expect("an issue");
+        exclude(&machine(), &mut observation, "m1");
+        assert_eq!(Vec::from_iter(&observation.forbidden), ["m1"]);
+        assert_eq!(check(&machine(), &observation), None);
+        exclude(&machine(), &mut observation, "m2");
+        let issue = check(&machine(), &observation).expect("an issue");
         assert_eq!(issue.summary, "No member can run virtual machines");
     }
 }

@@ -60,7 +60,7 @@ fn holds(instance: &str, lease: &Lease, fleet: &Fleet) -> bool {
         Holder::Place(key) => fleet
             .apps
             .get(&lease.app)
-            .and_then(|app| app.work.by_name(instance))
+            .and_then(|app| app.rollout_record.by_name(instance))
             .is_some_and(|(place, _)| place.key() == *key),
     }
 }
@@ -78,7 +78,7 @@ fn is_needed(network: &str, lease: &Lease, fleet: &Fleet, usage: &Usage<'_>) -> 
         }
         Holder::Instance(name) => {
             usage.instances.contains(name.as_str())
-                || app.is_some_and(|app| app.work.by_name(name).is_some())
+                || app.is_some_and(|app| app.rollout_record.by_name(name).is_some())
                 || job
                     .and_then(|job| job.runs.current.as_ref())
                     .is_some_and(|run| run.instance == *name)

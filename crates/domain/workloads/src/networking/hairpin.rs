@@ -33,6 +33,7 @@ pub fn hook(bridges: &BTreeSet<String>) -> Option<Hook> {
 
 /// Whether a member that runs both apps has the rule. A new app counts as one that loads it.
 pub fn covers(apps: &[Observation; 2], fleet: &Fleet, facts: &Facts) -> bool {
-    let loads = |seen: &Observation| seen.nics.values().all(|nics| nics.loads_hairpin);
+    let loads =
+        |observation: &Observation| observation.nics.values().all(|nics| nics.loads_hairpin);
     !facts.forbids_low_level() && (fleet.agent().is_some() || apps.iter().any(loads))
 }

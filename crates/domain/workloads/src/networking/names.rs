@@ -82,16 +82,17 @@ impl Zone {
 fn addresses(
     app: &str,
     record: &AppRecord,
-    seen: &Observation,
+    observation: &Observation,
     bridge: &str,
     leases: &BTreeMap<&Lease, Ipv4Addr>,
 ) -> Vec<Ipv4Addr> {
-    let running = seen
+    let running = observation
         .workloads
         .iter()
         .filter(|one| matches!(one.status, Status::Running | Status::Other));
     let is_failing = |name: &String| {
-        seen.health
+        observation
+            .health
             .checks
             .get(name)
             .is_some_and(|one| one.is_failing())
@@ -102,11 +103,11 @@ fn addresses(
             .filter(|name| !is_failing(name)),
     );
     let mut ranked = BTreeMap::<_, BTreeSet<Ipv4Addr>>::new();
-    for (place, slot) in &record.work.slots {
+    for (place, slot) in &record.rollout_record.slots {
         let lasting = leases.get(&Lease::of_place(app, place));
         ranked.entry(None).or_default().extend(lasting);
         for workload in &slot.workloads {
-            let on_card = seen
+            let on_card = observation
                 .nics
                 .get(&workload.name)
                 .and_then(|nics| nics.private_addresses.get(bridge));

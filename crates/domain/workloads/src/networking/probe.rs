@@ -23,13 +23,14 @@ pub fn members(network: &str, view: &FleetView<'_>) -> BTreeSet<String> {
         bridge_name::of_network(view.project, network),
         BTreeSet::new(),
     );
-    for seen in view.apps.values().chain(view.jobs.values()) {
+    for observation in view.apps.values().chain(view.jobs.values()) {
         let has_card = |name: &String| {
-            seen.nics
+            observation
+                .nics
                 .get(name)
                 .is_some_and(|nics| nics.private_addresses.contains_key(&bridge))
         };
-        let running = seen
+        let running = observation
             .workloads
             .iter()
             .filter(|one| one.status == Status::Running && has_card(&one.name));

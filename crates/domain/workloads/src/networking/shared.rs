@@ -68,16 +68,17 @@ fn unshared(config: &Config) -> String {
 }
 
 /// Returns the workload whose network the clients of an app can join.
-pub fn running<'a>(owner: &AppRecord, seen: &'a Observation) -> Option<&'a Workload> {
+pub fn running<'a>(owner: &AppRecord, observation: &'a Observation) -> Option<&'a Workload> {
     let is_up = |one: &&Workload| {
-        matches!(one.status, Status::Running | Status::Other) && !owner.work.is_pending_delete(one)
+        matches!(one.status, Status::Running | Status::Other)
+            && !owner.rollout_record.is_pending_delete(one)
     };
-    seen.workloads.iter().rfind(is_up)
+    observation.workloads.iter().rfind(is_up)
 }
 
 /// Whether a workload has passed a trial in this run. Otherwise its clients wait for `min_healthy_time`.
 pub fn is_proven(owner: &AppRecord, workload: &Workload) -> bool {
-    owner.work.serves(workload) && workload.healthy_since.is_some() && !workload.restarted
+    owner.rollout_record.serves(workload) && workload.healthy_since.is_some() && !workload.restarted
 }
 
 /// Returns the owner for which a client must wait, because it is down, unhealthy or being changed.
@@ -108,10 +109,10 @@ pub fn note(app: &str, client: &AppRecord) -> Option<Finding> {
 pub fn problem(
     app: &str,
     client: &AppRecord,
-    seen: &Observation,
+    observation: &Observation,
     view: &FleetView<'_>,
 ) -> Option<Finding> {
-    let (owner, is_detached) = (client.network_of()?, !seen.detached.is_empty());
+    let (owner, is_detached) = (client.network_of()?, !observation.detached.is_empty());
     if !client.is_destroyed()
         && view
             .fleet
@@ -124,7 +125,9 @@ pub fn problem(
             "Change its `network_of`, and run `tofu apply`.",
         ));
     }
-    if awaited_owner(client, view).is_some() && (is_detached || seen.stopped().next().is_some()) {
+    if awaited_owner(client, view).is_some()
+        && (is_detached || observation.stopped().next().is_some())
+    {
         return Some(Finding {
             is_change: view.fleet.is_changing(owner),
             ..Finding::new(

@@ -20,9 +20,9 @@ impl Skipped {
         fleet: &Fleet,
         app: &str,
         before: &Observation,
-        seen: &Observation,
+        observation: &Observation,
     ) -> Self {
-        let workloads = seen.workloads.iter();
+        let workloads = observation.workloads.iter();
         if action != Action::Stop {
             let was_away = |one: &Workload| {
                 let mut earlier = before.workloads.iter();
@@ -64,21 +64,21 @@ impl Skipped {
             evacuated: Vec::new(),
             warnings: workloads
                 .filter_map(warn)
-                .chain(replaced(fleet, app, seen))
+                .chain(replaced(fleet, app, observation))
                 .collect(),
         }
     }
 }
 
 /// Warns of the unreachable workloads that a failover has replaced. They still run if `fence-confirm` was a mistake.
-fn replaced(fleet: &Fleet, app: &str, seen: &Observation) -> Vec<String> {
+fn replaced(fleet: &Fleet, app: &str, observation: &Observation) -> Vec<String> {
     let mut warnings = Vec::new();
     for stale in fleet.data.values().flat_map(|(_, record)| &record.stale) {
         let (member, names) = (
             &stale.member,
             stale.workloads.get(app).into_iter().flatten(),
         );
-        warnings.extend(names.filter(|name| seen.unclear.contains(*name)).map(|name| {
+        warnings.extend(names.filter(|name| observation.unclear.contains(*name)).map(|name| {
             format!(
                 "A failover has left workload {name} on member {member}, which is out of reach. If {member} has power, that workload may still run. The agent deletes it when {member} is back."
             )

@@ -14,7 +14,7 @@ use crate::rollout::resize::can_keep_workload;
 pub(super) fn check(
     spec: &AppSpec,
     observation: &Observation,
-    work: &RolloutRecord,
+    rollout_record: &RolloutRecord,
     issues: &mut Vec<Issue>,
 ) {
     let declared = spec.hash();
@@ -40,15 +40,19 @@ pub(super) fn check(
             issues.push(too_long(&spec.name, machine));
         }
         let seen = here().map(|one| one.generation + 1).max().unwrap_or(0);
-        let name = spec.workload_name(&place, seen.max(next_recorded_generation(work, &place)));
+        let name = spec.workload_name(
+            &place,
+            seen.max(next_recorded_generation(rollout_record, &place)),
+        );
         if let Some(owner) = observation.foreign.get(&name) {
             issues.push(taken(&name, owner.as_deref()));
         }
     }
 }
 
-fn next_recorded_generation(work: &RolloutRecord, place: &Place) -> u64 {
-    work.slots
+fn next_recorded_generation(rollout_record: &RolloutRecord, place: &Place) -> u64 {
+    rollout_record
+        .slots
         .get(place)
         .map_or(0, |slot| slot.generation.saturating_add(1))
 }

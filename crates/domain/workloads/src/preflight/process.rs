@@ -8,15 +8,19 @@ use domain_spec::app::oci::init::Init;
 use domain_spec::value::issue::{Issue, attribute};
 
 /// Returns the warnings about workloads that run under LXC's init. `spec` has the planned digest.
-pub fn of_workloads(spec: &AppSpec, published: Option<&AppSpec>, seen: &Observation) -> Vec<Issue> {
+pub fn of_workloads(
+    spec: &AppSpec,
+    published: Option<&AppSpec>,
+    observation: &Observation,
+) -> Vec<Issue> {
     if !spec.image.is_oci() {
         return Vec::new();
     }
     let hashes = [spec.hash(), spec.unsized_hash()];
     let stays = |one: &Workload| hashes.contains(&one.spec) || hashes.contains(&one.unsized_spec);
-    let is_rollout = !seen.workloads.iter().any(stays);
-    let containers = || seen.containers.values();
-    let was_under_init = if seen.containers.is_empty() {
+    let is_rollout = !observation.workloads.iter().any(stays);
+    let containers = || observation.containers.values();
+    let was_under_init = if observation.containers.is_empty() {
         published
             .is_some_and(|one| one.image.is_oci() && one.image.process_model == ProcessModel::Incus)
     } else {

@@ -16,15 +16,18 @@ fn issue(summary: String, detail: impl Into<String>) -> Issue {
     Issue::new(attribute(ROOT_DISK), summary, detail)
 }
 
-fn disk(seen: &Observation) -> Option<&ObservedVolume> {
-    seen.volumes.iter().find(|one| one.volume == ROOT_DISK)
+fn disk(observation: &Observation) -> Option<&ObservedVolume> {
+    observation
+        .volumes
+        .iter()
+        .find(|one| one.volume == ROOT_DISK)
 }
 
 /// Checks `spec` against the last declaration that has succeeded.
-pub fn check_change(spec: &AppSpec, before: &AppSpec, seen: &Observation) -> Vec<Issue> {
+pub fn check_change(spec: &AppSpec, before: &AppSpec, observation: &Observation) -> Vec<Issue> {
     let app = &spec.name;
     let Some(disk) = spec.root_disk else {
-        return Vec::from_iter((before.keeps_root_disk() || !seen.kept.is_empty()).then(|| issue(
+        return Vec::from_iter((before.keeps_root_disk() || !observation.kept.is_empty()).then(|| issue(
             format!("App {app} would leave its kept root disk behind"),
             "Set `root_disk = { keep = true }` again. To start from the image instead, apply with `-replace`. The old disk then stays unused.",
         )));
@@ -48,7 +51,8 @@ pub fn check_change(spec: &AppSpec, before: &AppSpec, seen: &Observation) -> Vec
         ));
     }
     let leaves = |to| {
-        seen.workloads
+        observation
+            .workloads
             .iter()
             .flat_map(|one| &one.member)
             .any(|from| from != to)
@@ -91,17 +95,24 @@ pub fn undeclared_files(spec: &AppSpec, before: &AppSpec) -> Option<Issue> {
 }
 
 /// Checks `spec` against the disk that exists.
-pub fn check_disk(spec: &AppSpec, seen: &Observation) -> Vec<Issue> {
-    let issues = [check_pool(spec, seen), check_only_disk(spec, seen)];
+pub fn check_disk(spec: &AppSpec, observation: &Observation) -> Vec<Issue> {
+    let issues = [
+        check_pool(spec, observation),
+        check_only_disk(spec, observation),
+    ];
     let issues = issues.into_iter().flatten();
     issues.filter(|_| spec.keeps_root_disk()).collect()
 }
 
-pub(super) fn check_cluster(spec: &AppSpec, facts: &Facts, seen: &Observation) -> Vec<Issue> {
+pub(super) fn check_cluster(
+    spec: &AppSpec,
+    facts: &Facts,
+    observation: &Observation,
+) -> Vec<Issue> {
     if !spec.keeps_root_disk() {
         return Vec::new();
     }
-    let of_oci = seen.from_oci_image.first().map(|name| {
+    let of_oci = observation.from_oci_image.first().map(|name| {
         issue(
             format!("Instance {name} comes from an OCI image"),
             "Apply the new image without `root_disk` first, or keep the data in `volumes`.",
@@ -109,7 +120,7 @@ pub(super) fn check_cluster(spec: &AppSpec, facts: &Facts, seen: &Observation) -
     });
     let of_project = check_project(spec, facts).into_iter();
     of_project
-        .chain(check_disk(spec, seen))
+        .chain(check_disk(spec, observation))
         .chain(of_oci)
         .collect()
 }
@@ -127,23 +138,24 @@ fn check_project(spec: &AppSpec, facts: &Facts) -> Option<Issue> {
     ))
 }
 
-fn check_pool(spec: &AppSpec, seen: &Observation) -> Option<Issue> {
+fn check_pool(spec: &AppSpec, observation: &Observation) -> Option<Issue> {
     let declared = spec
         .workload
         .devices
         .values()
         .find(|one| is_root(one))?
         .get("pool")?;
-    let (app, pool) = (&spec.name, &disk(seen)?.pool);
+    let (app, pool) = (&spec.name, &disk(observation)?.pool);
     (pool != declared).then(|| issue(
         format!("The root disk of app {app} is in the pool {pool}"),
         format!("The provider doesn't move a disk between pools. Set `pool = {pool:?}` on the root device."),
     ))
 }
 
-fn check_only_disk(spec: &AppSpec, seen: &Observation) -> Option<Issue> {
-    let stored = disk(seen).filter(|disk| disk.is_detached && seen.kept.is_empty())?;
-    let running = seen
+fn check_only_disk(spec: &AppSpec, observation: &Observation) -> Option<Issue> {
+    let stored =
+        disk(observation).filter(|disk| disk.is_detached && observation.kept.is_empty())?;
+    let running = observation
         .workloads
         .iter()
         .find(|one| one.status.is_reachable())?;

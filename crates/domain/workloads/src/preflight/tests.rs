@@ -111,9 +111,9 @@ fn members(names: &[&str]) -> Vec<Member> {
 }
 
 fn issue_texts(spec: &AppSpec, facts: &Facts, seen: &[ListedInstance]) -> Vec<String> {
-    let work = RolloutRecord::default();
-    let observation = of_app("web", seen, &members(&["n1", "n2"]), &work);
-    let issues = check(spec, Noun::App, facts, &observation, &work);
+    let rollout_record = RolloutRecord::default();
+    let observation = of_app("web", seen, &members(&["n1", "n2"]), &rollout_record);
+    let issues = check(spec, Noun::App, facts, &observation, &rollout_record);
     issues.iter().map(ToString::to_string).collect()
 }
 
@@ -298,9 +298,15 @@ fn reports_instance_names_in_use() {
 #[test]
 fn invalid_member_name_is_reported_with_a_rename_command() {
     let declared = spec(AppType::GenericStateless, Replicas::PerNode);
-    let work = RolloutRecord::default();
-    let observation = of_app("web", &[], &members(&["M1.lan", "n2"]), &work);
-    let issues = check(&declared, Noun::App, &facts(), &observation, &work);
+    let rollout_record = RolloutRecord::default();
+    let observation = of_app("web", &[], &members(&["M1.lan", "n2"]), &rollout_record);
+    let issues = check(
+        &declared,
+        Noun::App,
+        &facts(),
+        &observation,
+        &rollout_record,
+    );
     let [issue] = issues.as_slice() else {
         panic!("{issues:#?}");
     };
@@ -345,12 +351,12 @@ fn data_stays_in_its_pool() {
         facts
             .pools
             .insert("old".to_owned(), facts.pools["local"].clone());
-        let work = RolloutRecord::default();
-        let mut observation = of_app("web", &[], &members(&["n1"]), &work);
+        let rollout_record = RolloutRecord::default();
+        let mut observation = of_app("web", &[], &members(&["n1"]), &rollout_record);
 
         observation.volumes.push(data_volume(there, "n1"));
         let told = |observation: &Observation| -> Vec<String> {
-            let issues = check(&declared, Noun::App, &facts, observation, &work);
+            let issues = check(&declared, Noun::App, &facts, observation, &rollout_record);
             issues.iter().map(ToString::to_string).collect()
         };
         let found = told(&observation);
@@ -379,10 +385,16 @@ fn data_stays_in_its_pool() {
 #[test]
 fn a_copy_on_another_member_is_not_taken_for_the_data() {
     let declared = with_data(Volume::local("/data"));
-    let work = RolloutRecord::default();
-    let mut observation = of_app("web", &[], &members(&["n1", "n2"]), &work);
+    let rollout_record = RolloutRecord::default();
+    let mut observation = of_app("web", &[], &members(&["n1", "n2"]), &rollout_record);
     observation.volumes = vec![data_volume("local", "n1"), data_volume("local", "n2")];
-    let issues = check(&declared, Noun::App, &facts(), &observation, &work);
+    let issues = check(
+        &declared,
+        Noun::App,
+        &facts(),
+        &observation,
+        &rollout_record,
+    );
     let told: Vec<&str> = issues.iter().map(|issue| issue.summary.as_str()).collect();
     assert_eq!(told, ["A volume exists on several members"]);
     assert!(

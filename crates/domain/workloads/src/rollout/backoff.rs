@@ -21,7 +21,9 @@ impl Inputs<'_> {
             let is_older = one.place == candidate.place && one.name != candidate.name;
             one.status.is_reachable() && (is_older || !self.is_up_to_date(one))
         };
-        if self.work.serves(candidate) || self.observation.workloads.iter().any(is_fallback) {
+        if self.rollout_record.serves(candidate)
+            || self.observation.workloads.iter().any(is_fallback)
+        {
             return None;
         }
         let limit = self.spec.health.restart_time();
@@ -40,7 +42,7 @@ impl Inputs<'_> {
 
     /// Returns the start of a candidate's trial. A trial that the record lacks starts now.
     pub(super) fn trial_start(&self, candidate: &Workload) -> Moment {
-        self.work
+        self.rollout_record
             .trial_since(&candidate.place, candidate.generation)
             .unwrap_or(self.now)
     }

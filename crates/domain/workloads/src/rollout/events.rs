@@ -24,7 +24,7 @@ pub fn record_decision(
     if let Some(failure) = record
         .failure
         .clone()
-        .filter(|new| Some(new) != inputs.work.failure.as_ref())
+        .filter(|new| Some(new) != inputs.rollout_record.failure.as_ref())
     {
         let text = if failure.is_reload {
             format!("the reload of {} has failed", failure.candidate)
@@ -45,7 +45,7 @@ pub fn record_decision(
             && let Some(crash) = Crash::of(
                 workload,
                 inputs.observation,
-                inputs.work,
+                inputs.rollout_record,
                 inputs.memory.steps.exit_code(name),
                 author.at,
             )
@@ -65,9 +65,9 @@ pub fn record_decision(
 
 /// Returns the kind, text and reason of a step's event.
 fn describe(inputs: &Inputs<'_>, step: &Step) -> Option<(EventKind, String, String)> {
-    let (work, seen) = (inputs.work, inputs.observation);
+    let (rollout_record, observation) = (inputs.rollout_record, inputs.observation);
     let cause = || {
-        if work.restart_requests.is_empty() {
+        if rollout_record.restart_requests.is_empty() {
             "it is declared"
         } else {
             "a restart was requested"
@@ -92,7 +92,10 @@ fn describe(inputs: &Inputs<'_>, step: &Step) -> Option<(EventKind, String, Stri
                 inputs.spec.image.reference.as_str()
             };
             let text = format!("create {name}{on} from {source}");
-            let before = seen.workloads.iter().rfind(|one| one.place == *place);
+            let before = observation
+                .workloads
+                .iter()
+                .rfind(|one| one.place == *place);
             match (before, before.and_then(|one| inputs.relocation(one))) {
                 (_, Some(relocation)) => (EventKind::Move, text, relocation.reason.clone()),
                 (Some(lost), None) if !lost.status.is_reachable() => (
@@ -100,7 +103,7 @@ fn describe(inputs: &Inputs<'_>, step: &Step) -> Option<(EventKind, String, Stri
                     text,
                     format!("{} is out of reach", lost.name_and_member()),
                 ),
-                (None, None) if work.slots.contains_key(place) => {
+                (None, None) if rollout_record.slots.contains_key(place) => {
                     (EventKind::Rollout, text, format!("{place} had no workload"))
                 }
                 _ => (EventKind::Rollout, text, cause()),
@@ -127,17 +130,19 @@ fn describe(inputs: &Inputs<'_>, step: &Step) -> Option<(EventKind, String, Stri
             reason.clone(),
         ),
         Step::Start { name, .. } => {
-            let workload = seen.workload(name).filter(|one| one.ever_started)?;
+            let workload = observation.workload(name).filter(|one| one.ever_started)?;
             let with_code = |reason| inputs.memory.steps.with_exit_code(name, reason);
-            let reason = match work.stop_of(workload).map(|stop| &stop.by) {
+            let reason = match rollout_record.stop_of(workload).map(|stop| &stop.by) {
                 Some(StopCause::Person(person)) => format!("{person} had stopped it"),
                 Some(StopCause::Itself) => with_code("it had ended by itself"),
                 Some(StopCause::Rollout)
-                    if work.must_restart(workload) || inputs.is_edited(workload) =>
+                    if rollout_record.must_restart(workload) || inputs.is_edited(workload) =>
                 {
                     cause()
                 }
-                Some(StopCause::Rollout) if work.stop_of(workload)?.revision != work.revision => {
+                Some(StopCause::Rollout)
+                    if rollout_record.stop_of(workload)?.revision != rollout_record.revision =>
+                {
                     "it was stopped on purpose".to_owned()
                 }
                 Some(StopCause::Rollout) => "a change was rolled back".to_owned(),
@@ -155,7 +160,7 @@ fn describe(inputs: &Inputs<'_>, step: &Step) -> Option<(EventKind, String, Stri
         } => (
             EventKind::Rollout,
             match (
-                seen.workload(name).map_or("", |one| &one.image),
+                observation.workload(name).map_or("", |one| &one.image),
                 inputs.spec.image.reference.as_str(),
             ) {
                 (old, new) if old == new || old.is_empty() => {

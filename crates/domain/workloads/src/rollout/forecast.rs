@@ -38,12 +38,12 @@ pub fn steps(inputs: &Inputs<'_>) -> Vec<String> {
 
 /// Predicts the rollout. For an app that a person has stopped, that is the rollout of its next start.
 pub fn when_started(inputs: &Inputs<'_>) -> Forecast {
-    let work = RolloutRecord {
+    let rollout_record = RolloutRecord {
         is_stopped: false,
-        ..inputs.work.clone()
+        ..inputs.rollout_record.clone()
     };
     predict(&Inputs {
-        work: &work,
+        rollout_record: &rollout_record,
         ..inputs.clone()
     })
 }
@@ -60,16 +60,16 @@ fn predict(inputs: &Inputs<'_>) -> Forecast {
         memory: inputs.memory.clone(),
         now: inputs.now,
     };
-    let mut work = inputs.work.clone();
+    let mut rollout_record = inputs.rollout_record.clone();
     // An apply publishes the next revision, which restarts the clocks of all trials.
-    work.revision = work.revision.saturating_add(1);
+    rollout_record.revision = rollout_record.revision.saturating_add(1);
     let mut lines = Vec::new();
     for _ in 0..MAX_PASSES {
         // Time advances in each pass, so the candidate that was created first is promoted first.
         simulation.now = simulation.now.plus(PASS_DURATION);
-        simulation.probe(&work);
-        let decision = decide(&simulation.inputs(&work));
-        work = decision.work;
+        simulation.probe(&rollout_record);
+        let decision = decide(&simulation.inputs(&rollout_record));
+        rollout_record = decision.rollout_record;
         for step in &decision.steps {
             lines.extend(simulation.describe(step));
             simulation.perform(step);
@@ -137,11 +137,11 @@ struct Simulation<'a> {
 }
 
 impl Simulation<'_> {
-    fn inputs<'a>(&'a self, work: &'a RolloutRecord) -> Inputs<'a> {
+    fn inputs<'a>(&'a self, rollout_record: &'a RolloutRecord) -> Inputs<'a> {
         Inputs {
             observation: &self.observation,
             memory: &self.memory,
-            work,
+            rollout_record,
             now: self.now,
             ..self.start.clone()
         }
@@ -163,8 +163,8 @@ impl Simulation<'_> {
         workloads.filter_map(left).min()
     }
 
-    fn probe(&mut self, work: &RolloutRecord) {
-        let names: Vec<String> = to_probe(&self.inputs(work))
+    fn probe(&mut self, rollout_record: &RolloutRecord) {
+        let names: Vec<String> = to_probe(&self.inputs(rollout_record))
             .into_iter()
             .map(|workload| workload.name.clone())
             .collect();

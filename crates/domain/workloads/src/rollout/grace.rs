@@ -70,14 +70,18 @@ pub fn grace_period(spec: &AppSpec, observation: &Observation, workload: &Worklo
 }
 
 /// Returns the names of the app's running workloads on `member` whose grace period a stop by Incus would cut short.
-pub fn unguarded_on(member: &str, spec: &AppSpec, seen: &Observation) -> Vec<(String, Grace)> {
+pub fn unguarded_on(
+    member: &str,
+    spec: &AppSpec,
+    observation: &Observation,
+) -> Vec<(String, Grace)> {
     let is_there = |one: &&Workload| {
         one.status == Status::Running && one.member.as_deref().is_none_or(|name| name == member)
     };
-    let there = seen.workloads.iter().filter(is_there);
+    let there = observation.workloads.iter().filter(is_there);
     there
-        .map(|one| (one.name.clone(), grace_period(spec, seen, one)))
-        .filter(|(name, grace)| grace.signal_as.is_some() && !seen.ephemeral.contains(name))
+        .map(|one| (one.name.clone(), grace_period(spec, observation, one)))
+        .filter(|(name, grace)| grace.signal_as.is_some() && !observation.ephemeral.contains(name))
         .collect()
 }
 

@@ -15,7 +15,7 @@ pub struct Inputs<'a> {
     /// The actual state, from Incus.
     pub observation: &'a Observation,
     /// The earlier decisions of all processes, from the fleet project.
-    pub work: &'a RolloutRecord,
+    pub rollout_record: &'a RolloutRecord,
     /// The results of this process's own steps and health checks.
     pub memory: &'a Memory,
     /// The limits on what this process may change, such as an agent that may only repair.
@@ -32,13 +32,13 @@ impl<'a> Inputs<'a> {
     pub fn new(
         spec: &'a AppSpec,
         observation: &'a Observation,
-        work: &'a RolloutRecord,
+        rollout_record: &'a RolloutRecord,
         now: Moment,
     ) -> Self {
         Self {
             spec,
             observation,
-            work,
+            rollout_record,
             memory: Memory::empty(),
             policy: Policy::Unrestricted,
             now,
@@ -76,13 +76,13 @@ impl<'a> Inputs<'a> {
                 && files.is_none_or(|files| files.hashes == self.file_hashes)
                 && self.relocation(workload).is_none()
                 && !self.is_apart_from_volumes(workload)
-                && (self.is_exclusive() || !self.work.must_restart(workload))
+                && (self.is_exclusive() || !self.rollout_record.must_restart(workload))
     }
 
     /// Returns the workloads that still run although the app is stopped.
     pub(super) fn to_stop(&self) -> impl Iterator<Item = &'a Workload> {
         self.observation.workloads.iter().filter(|one| {
-            self.work.is_stopped
+            self.rollout_record.is_stopped
                 && crate::power::is_up(one)
                 && one
                     .member

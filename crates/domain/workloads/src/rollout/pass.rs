@@ -47,7 +47,7 @@ impl<'a> Deref for Pass<'a> {
 
 impl<'a> Pass<'a> {
     pub(super) fn decide(&self) -> Decision {
-        let mut decision = if self.work.is_stopped {
+        let mut decision = if self.rollout_record.is_stopped {
             self.keep_stopped()
         } else if self.spec.rolls_in_parallel() {
             self.in_parallel()
@@ -56,7 +56,7 @@ impl<'a> Pass<'a> {
         };
         if let Some(restart) = self
             .restart_surplus(&decision.next)
-            .filter(|_| !self.work.is_stopped)
+            .filter(|_| !self.rollout_record.is_stopped)
         {
             decision = restart;
         }
@@ -133,7 +133,7 @@ impl<'a> Pass<'a> {
         let by = candidate.generation;
         let mut decision = self.delete(&[serving], DeleteReason::Retired { by });
         decision
-            .work
+            .rollout_record
             .slots
             .entry(place.clone())
             .or_default()
@@ -166,7 +166,7 @@ impl<'a> Pass<'a> {
         // record. Otherwise the old workload would displace the new one when the Offline member returns.
         if !decision.steps.is_empty() {
             // Don't insert a missing place into the record: the place's first workload would then skip generation 0.
-            if let Some(slot) = decision.work.slots.get_mut(place) {
+            if let Some(slot) = decision.rollout_record.slots.get_mut(place) {
                 slot.serving = None;
             }
         }
@@ -230,7 +230,11 @@ impl<'a> Pass<'a> {
         }
         let in_place = match self.relocation(serving) {
             Some(relocation) => self.migrate_machine(serving, relocation),
-            None if self.work.must_restart(serving) || self.is_apart_from_volumes(serving) => None,
+            None if self.rollout_record.must_restart(serving)
+                || self.is_apart_from_volumes(serving) =>
+            {
+                None
+            }
             None => self.begin_reload(serving).or_else(|| self.resize(serving)),
         };
         if in_place.is_some() {
@@ -258,7 +262,7 @@ impl<'a> Pass<'a> {
         }
         if !decision.steps.is_empty() {
             decision
-                .work
+                .rollout_record
                 .slots
                 .entry(place.clone())
                 .or_default()
@@ -287,8 +291,8 @@ impl<'a> Pass<'a> {
             next: Next::Converged,
             ..self.no_steps()
         };
-        decision.work.clear_failures();
-        decision.work.relocations.clear();
+        decision.rollout_record.clear_failures();
+        decision.rollout_record.relocations.clear();
         decision
     }
 
@@ -356,10 +360,10 @@ impl<'a> Pass<'a> {
             with_released: workload.released,
         });
         let mut decision = self.with_steps(steps);
-        decision.work.record_workload(workload);
+        decision.rollout_record.record_workload(workload);
         if served {
             // Record the workload as serving. Otherwise a failed start would get it deleted as a failed candidate.
-            let slot = decision.work.slots.entry(workload.place.clone());
+            let slot = decision.rollout_record.slots.entry(workload.place.clone());
             slot.or_default().serving = Some(workload.generation);
         }
         decision
@@ -387,17 +391,17 @@ impl<'a> Pass<'a> {
             .collect();
         let mut decision = self.with_steps(steps);
         for workload in workloads {
-            decision.work.mark_pending_delete(workload);
+            decision.rollout_record.mark_pending_delete(workload);
         }
         decision
     }
 
     /// Returns a decision with these steps, and a refreshed rollout record that lists them.
     fn with_steps(&self, steps: Vec<Step>) -> Decision {
-        let mut work = self.synced_record();
-        work.decided = steps.iter().map(ToString::to_string).collect();
+        let mut rollout_record = self.synced_record();
+        rollout_record.decided = steps.iter().map(ToString::to_string).collect();
         Decision {
-            work,
+            rollout_record,
             steps,
             next: Next::Again,
         }
@@ -406,20 +410,20 @@ impl<'a> Pass<'a> {
     /// Returns the rollout record, synced with the observation. Keeps the entry of a workload that Incus doesn't list
     /// yet, if the result of its create request is unknown.
     fn synced_record(&self) -> RolloutRecord {
-        let mut work = recorded(self.work, self.observation);
-        for (place, slot) in &mut work.slots {
+        let mut rollout_record = recorded(self.rollout_record, self.observation);
+        for (place, slot) in &mut rollout_record.slots {
             if let Some(stored) = self.unconfirmed_create(place)
                 && !slot.workloads.contains(stored)
             {
                 slot.workloads.push(stored.clone());
             }
         }
-        work
+        rollout_record
     }
 
     fn no_steps(&self) -> Decision {
         Decision {
-            work: self.work.clone(),
+            rollout_record: self.rollout_record.clone(),
             steps: Vec::new(),
             next: Next::Again,
         }
@@ -428,11 +432,11 @@ impl<'a> Pass<'a> {
 
 /// Records the start of each new trial. Records a candidate as serving if it has passed and has no predecessor.
 pub(super) fn with_trials<'a>(
-    work: &'a RolloutRecord,
+    rollout_record: &'a RolloutRecord,
     slots: &[(Place, Slot<'_>)],
     now: Moment,
 ) -> Cow<'a, RolloutRecord> {
-    let mut next = Cow::Borrowed(work);
+    let mut next = Cow::Borrowed(rollout_record);
     for (place, slot) in slots {
         let Slot::OnTrial {
             candidate,
@@ -444,7 +448,7 @@ pub(super) fn with_trials<'a>(
         };
         // If the trial's recorded start is in the future, the clock was set back. Restart the trial, so that its
         // deadline isn't too far away.
-        let began_at = work.trial_since(place, candidate.generation);
+        let began_at = rollout_record.trial_since(place, candidate.generation);
         if began_at.is_none_or(|began_at| began_at > now) {
             next.to_mut().begin_trial(candidate, now);
         }
@@ -458,8 +462,8 @@ pub(super) fn with_trials<'a>(
 
 /// Syncs the rollout record with the observation: drops deleted workloads and adds unrecorded ones. This also rebuilds
 /// a lost record.
-pub(super) fn recorded(work: &RolloutRecord, observation: &Observation) -> RolloutRecord {
-    let mut next = work.clone();
+pub(super) fn recorded(rollout_record: &RolloutRecord, observation: &Observation) -> RolloutRecord {
+    let mut next = rollout_record.clone();
     let names: BTreeSet<&str> = observation
         .workloads
         .iter()

@@ -57,7 +57,7 @@ impl Phase {
 /// but the network forwards don't, or if one is unhealthy, the phase is `Degraded`.
 pub fn of(inputs: &Inputs<'_>) -> Phase {
     match of_workloads(inputs) {
-        Phase::Serving | Phase::Unknown if inputs.work.is_stopped => Phase::Stopped,
+        Phase::Serving | Phase::Unknown if inputs.rollout_record.is_stopped => Phase::Stopped,
         Phase::Serving
             if inputs.observation.is_misrouted || inputs.observation.health.has_failure() =>
         {
@@ -77,7 +77,7 @@ pub fn of_workloads(inputs: &Inputs<'_>) -> Phase {
     let Inputs {
         spec,
         observation,
-        work,
+        rollout_record,
         ..
     } = *inputs;
     let is_surplus = |one: &Workload| {
@@ -87,11 +87,13 @@ pub fn of_workloads(inputs: &Inputs<'_>) -> Phase {
         return Phase::Draining;
     }
     let has_surplus = || {
-        !inputs.only_repairs() && !work.is_stopped && observation.workloads.iter().any(is_surplus)
+        !inputs.only_repairs()
+            && !rollout_record.is_stopped
+            && observation.workloads.iter().any(is_surplus)
     };
     slot::all(inputs)
         .iter()
-        .map(|(_, slot)| of_slot(slot, spec, work))
+        .map(|(_, slot)| of_slot(slot, spec, rollout_record))
         .find(|phase| *phase != Phase::Serving)
         .or_else(|| has_surplus().then_some(Phase::Draining))
         .unwrap_or(Phase::Serving)
@@ -107,7 +109,7 @@ pub fn workloads_need_steps(inputs: &Inputs<'_>) -> bool {
     }
 }
 
-fn of_slot(slot: &Slot<'_>, spec: &AppSpec, work: &RolloutRecord) -> Phase {
+fn of_slot(slot: &Slot<'_>, spec: &AppSpec, rollout_record: &RolloutRecord) -> Phase {
     match slot {
         Slot::Converged | Slot::Skipped => Phase::Serving,
         Slot::Unknown(_) => Phase::Unknown,
@@ -127,7 +129,7 @@ fn of_slot(slot: &Slot<'_>, spec: &AppSpec, work: &RolloutRecord) -> Phase {
         Slot::Reverting(_) => Phase::Degraded,
         Slot::StaleCandidate(_) => Phase::Reverting,
         Slot::Outdated(workload) if workload.status == Status::Stopped => Phase::Degraded,
-        Slot::Outdated(_) if declared_image_failed(spec, work) => Phase::Reverted,
+        Slot::Outdated(_) if declared_image_failed(spec, rollout_record) => Phase::Reverted,
         Slot::Outdated(_) => Phase::Starting,
         Slot::OnTrial {
             candidate, trial, ..
@@ -141,8 +143,9 @@ fn of_slot(slot: &Slot<'_>, spec: &AppSpec, work: &RolloutRecord) -> Phase {
 }
 
 /// Whether the last recorded failure happened with the image that is declared now.
-fn declared_image_failed(spec: &AppSpec, work: &RolloutRecord) -> bool {
-    work.failure
+fn declared_image_failed(spec: &AppSpec, rollout_record: &RolloutRecord) -> bool {
+    rollout_record
+        .failure
         .as_ref()
         .is_some_and(|failure| failure.image == spec.image.reference.as_str())
 }

@@ -57,9 +57,10 @@ pub(crate) fn choose_within(
             needed.is_none_or(|needed| supports_architecture(&member.architecture, needed))
         })
         .min_by_key(|member| {
-            let failures = inputs
-                .work
-                .failed_creates(place, &inputs.spec_hash, &member.name);
+            let failures =
+                inputs
+                    .rollout_record
+                    .failed_creates(place, &inputs.spec_hash, &member.name);
             (
                 failures,
                 count_on(observation, &member.name),

@@ -60,13 +60,16 @@ impl Scope {
             Scope::Declared => record.spec()?,
             Scope::Repairs => record.last_good()?,
         };
-        let mut work = record.current_work();
+        let mut rollout_record = record.current_record();
         // If the last rollout has ended, this is a new attempt, so clear the failures. An interrupted rollout keeps its
         // failures, so that it finishes its rollback.
         if matches!(record.progress(), Progress::Done | Progress::Failed(_)) {
-            work.slots.values_mut().for_each(|slot| slot.failed = None);
+            rollout_record
+                .slots
+                .values_mut()
+                .for_each(|slot| slot.failed = None);
         }
-        Some((spec, work))
+        Some((spec, rollout_record))
     }
 }
 
@@ -87,9 +90,10 @@ pub struct Limits {
 impl Limits {
     /// Starts a failover at once if the app has a `service.address` and no running replica, because clients get no
     /// answer. To do so, adds the offline members that host the app's workloads to `failed`.
-    pub fn fail_over_if_unserved(&mut self, spec: &AppSpec, seen: &Observation) {
+    pub fn fail_over_if_unserved(&mut self, spec: &AppSpec, observation: &Observation) {
         let with = |status| {
-            seen.workloads
+            observation
+                .workloads
                 .iter()
                 .filter(move |one| one.status == status)
         };
@@ -101,7 +105,7 @@ impl Limits {
 
     /// Whether a workload is stopped and the agent may not start it.
     fn must_stay_stopped(&self, workload: &Workload, inputs: &Inputs<'_>) -> bool {
-        let work = inputs.work;
+        let rollout_record = inputs.rollout_record;
         // A recovered workload starts at once if it was running when its member failed.
         let is_recovered = inputs.memory.steps.migrated.contains(&workload.name)
             && inputs.observation.missed_autostart.contains(&workload.name);
@@ -110,11 +114,11 @@ impl Limits {
             inputs.spec.has_shares() && inputs.memory.steps.has_failed_start(&workload.name);
         !is_recovered
             && !has_tried
-            && !work.is_stopped
+            && !rollout_record.is_stopped
             && inputs.was_found_stopped(workload)
             && workload.ever_started
-            && !work.is_pending_delete(workload)
-            && work
+            && !rollout_record.is_pending_delete(workload)
+            && rollout_record
                 .stop_of(workload)
                 .is_none_or(|stop| stop.by != StopCause::Rollout)
             && self.may_start.get(&workload.name) != Some(&workload.started_at)
@@ -126,7 +130,7 @@ pub fn skipped_places(inputs: &Inputs<'_>) -> BTreeSet<Place> {
     let Policy::Agent { scope, limits } = inputs.policy else {
         return BTreeSet::new();
     };
-    let (observation, work) = (inputs.observation, inputs.work);
+    let (observation, rollout_record) = (inputs.observation, inputs.rollout_record);
     let mut live: BTreeMap<&Place, Vec<&Workload>> = BTreeMap::new();
     for workload in observation
         .workloads
@@ -139,8 +143,9 @@ pub fn skipped_places(inputs: &Inputs<'_>) -> BTreeSet<Place> {
     let is_skipped = |place: &Place| match live.get(place).map_or(&[][..], Vec::as_slice) {
         [] => is_disputed,
         here @ [older @ .., newest] => {
-            let is_unfinished =
-                !older.is_empty() && !work.serves(newest) && !work.is_pending_delete(newest);
+            let is_unfinished = !older.is_empty()
+                && !rollout_record.serves(newest)
+                && !rollout_record.is_pending_delete(newest);
             let is_upgrade = older.iter().any(|one| one.spec != newest.spec);
             let is_down = here.iter().all(|one| one.status != Status::Running);
             let is_on_closed =

@@ -116,7 +116,7 @@ impl<'a> Inputs<'a> {
     pub(super) fn reloading(&self, here: &[&'a Workload]) -> Option<Slot<'a>> {
         here.iter().copied().find_map(|workload| {
             let files = self.observation.files.get(&workload.name)?;
-            if files.unfinished.is_empty() || self.work.is_pending_delete(workload) {
+            if files.unfinished.is_empty() || self.rollout_record.is_pending_delete(workload) {
                 return None;
             }
             let attempt = self.memory.steps.reloads.0.get(&workload.name);

@@ -11,7 +11,7 @@ use super::Inputs;
 impl<'a> Inputs<'a> {
     /// Returns where a workload must go. A member that no longer takes workloads cancels the relocation.
     pub(crate) fn relocation(&self, workload: &Workload) -> Option<&'a Relocation> {
-        let relocation = self.work.relocations.get(&workload.name)?;
+        let relocation = self.rollout_record.relocations.get(&workload.name)?;
         let is_there = workload.member.as_ref() == Some(&relocation.to);
         (!is_there && !self.only_repairs() && self.is_open(&relocation.to)).then_some(relocation)
     }

@@ -20,18 +20,18 @@ use crate::service::routes;
 pub fn decide(
     spec: &AppSpec,
     observation: &Observation,
-    work: &RolloutRecord,
+    rollout_record: &RolloutRecord,
     may_come: bool,
 ) -> Decision {
     let only = |next| Decision {
-        work: work.clone(),
+        rollout_record: rollout_record.clone(),
         steps: Vec::new(),
         next,
     };
     let workloads = observation.workloads.iter();
     let (live, unreachable): (Vec<_>, Vec<_>) =
         workloads.partition(|one| one.status.is_reachable());
-    let mut record = recorded(work, observation);
+    let mut record = recorded(rollout_record, observation);
     let routes = routes::removals(observation);
     let steps: Vec<Step> = if !routes.is_empty() {
         vec![Step::Forward { routes }]
@@ -39,7 +39,7 @@ pub fn decide(
         && spec.keeps_root_disk()
         && only.ever_started
         && !observation.kept.contains_key(&only.name)
-        && !work.is_pending_delete(only)
+        && !rollout_record.is_pending_delete(only)
     {
         // An interrupted apply has not claimed the disk yet.
         vec![DiskAction::claim(spec, only).of(only)]
@@ -66,13 +66,13 @@ pub fn decide(
     };
     record.decided = steps.iter().map(ToString::to_string).collect();
     // If the steps repeat those of the last pass, Incus needs more time, so wait.
-    let next = if steps.is_empty() || record.decided == work.decided {
+    let next = if steps.is_empty() || record.decided == rollout_record.decided {
         Next::Wait(PROBE_INTERVAL)
     } else {
         Next::Again
     };
     Decision {
-        work: record,
+        rollout_record: record,
         steps,
         next,
     }
@@ -104,7 +104,11 @@ pub fn unreachable_instances(
     observation: &Observation,
     others: &[&RolloutRecord],
 ) -> Vec<String> {
-    let is_others = |name: &str| others.iter().any(|work| work.by_name(name).is_some());
+    let is_others = |name: &str| {
+        others
+            .iter()
+            .any(|rollout_record| rollout_record.by_name(name).is_some())
+    };
     let unclear = observation.unclear.iter();
     unclear
         .filter(|name| may_be_workload(app, name) && !is_others(name))

@@ -98,11 +98,15 @@ impl fmt::Display for DiskStep {
 
 impl DiskStep {
     /// Applies the effect of the step to the simulated cluster of a plan.
-    pub(super) fn simulate(&self, spec: &AppSpec, seen: &mut Observation) {
-        let Some(workload) = seen.workloads.iter_mut().find(|one| one.name == self.name) else {
+    pub(super) fn simulate(&self, spec: &AppSpec, observation: &mut Observation) {
+        let Some(workload) = observation
+            .workloads
+            .iter_mut()
+            .find(|one| one.name == self.name)
+        else {
             return;
         };
-        let kept = seen.kept.entry(self.name.clone()).or_default();
+        let kept = observation.kept.entry(self.name.clone()).or_default();
         match &self.action {
             DiskAction::Claim {
                 matches: Some(spec),
@@ -113,7 +117,7 @@ impl DiskStep {
                 kept.state = KeptState::Edited {
                     revert_restarts: true,
                 };
-                seen.files.remove(&self.name);
+                observation.files.remove(&self.name);
             }
             DiskAction::Commit | DiskAction::Revert => kept.state = KeptState::Settled,
         }
@@ -171,7 +175,7 @@ impl<'a> Inputs<'a> {
         match self.kept_state(workload) {
             Some(KeptState::Detached) => Some(Slot::Leftovers(vec![workload])),
             Some(KeptState::Edited { .. }) => {
-                let has_failed = self.work.failed_at(&workload.place).is_some();
+                let has_failed = self.rollout_record.failed_at(&workload.place).is_some();
                 (has_failed || workload.spec != self.spec_hash).then_some(Slot::Reverting(workload))
             }
             Some(KeptState::Settled) => None,
@@ -192,6 +196,6 @@ impl<'a> Inputs<'a> {
                     ..
                 }
         );
-        !is_new || has_passed || self.work.is_stopped
+        !is_new || has_passed || self.rollout_record.is_stopped
     }
 }

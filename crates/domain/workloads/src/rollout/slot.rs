@@ -136,7 +136,7 @@ impl<'a> Inputs<'a> {
         }
         match slot {
             slot @ (Slot::Converged | Slot::Skipped) => slot,
-            slot if self.work.is_stopped => match slot {
+            slot if self.rollout_record.is_stopped => match slot {
                 // The workload of an exclusive app shows where its data is.
                 Slot::Missing if self.is_exclusive() => slot,
                 Slot::Leftovers(_) | Slot::Pending | Slot::Unreachable(_) => slot,
@@ -209,13 +209,13 @@ impl<'a> Inputs<'a> {
         // Fast path: hardly any place has a marked workload.
         if !live
             .iter()
-            .any(|workload| self.work.is_pending_delete(workload))
+            .any(|workload| self.rollout_record.is_pending_delete(workload))
         {
             return Vec::new();
         }
         let (mut pending_delete, rest): (Vec<_>, Vec<_>) = live
             .iter()
-            .partition(|workload| self.work.is_pending_delete(workload));
+            .partition(|workload| self.rollout_record.is_pending_delete(workload));
         *live = rest;
         let serves = |workload: &Workload| is_running(workload) && workload.healthy_since.is_some();
         let proven = |workload: &&Workload| {
@@ -231,7 +231,7 @@ impl<'a> Inputs<'a> {
     /// Whether Incus is still creating a recorded workload at this place. Incus lists the instance as stopped as soon
     /// as the member has the image, but refuses to start it until the image is unpacked.
     fn is_pending(&self, place: &Place, here: &[&Workload]) -> bool {
-        let slot = self.work.slots.get(place);
+        let slot = self.rollout_record.slots.get(place);
         let mut stored = slot.into_iter().flat_map(|slot| &slot.workloads);
         stored.any(|stored| {
             let has_run = |one: &&Workload| one.name == stored.name && one.ever_started;
@@ -252,7 +252,7 @@ impl<'a> Inputs<'a> {
         unknown: Option<&'a Workload>,
         lost: Option<&'a Workload>,
     ) -> Slot<'a> {
-        let failure = self.work.failed_at(place);
+        let failure = self.rollout_record.failed_at(place);
         match (unknown, lost, failure) {
             (Some(unknown), _, _) => Slot::Unknown(unknown),
             (None, Some(lost), _) if self.is_exclusive() || self.spec.stack.is_some() => {
@@ -277,7 +277,7 @@ impl<'a> Inputs<'a> {
     ) -> Slot<'a> {
         // An exclusive workload stays stopped while another generation may be running on an unreachable member.
         let may_run = !(self.is_exclusive() && is_down(workload) && (unknown.or(lost)).is_some());
-        match (unknown, lost, self.work.failed_at(place)) {
+        match (unknown, lost, self.rollout_record.failed_at(place)) {
             (.., Some(failure)) if self.failed_after_serving(workload) => Slot::Failed {
                 failure,
                 serving: Some(workload),
@@ -306,7 +306,7 @@ impl<'a> Inputs<'a> {
     /// Whether the workload served earlier, but has not become healthy again after a restart. The rollout reports the
     /// failure but keeps the workload, which may hold the only copy of some data.
     fn failed_after_serving(&self, workload: &Workload) -> bool {
-        self.work.serves(workload)
+        self.rollout_record.serves(workload)
             && self.is_up_to_date(workload)
             && !has_min_healthy_time(workload, self.spec, self.now)
     }
@@ -360,7 +360,10 @@ impl<'a> Inputs<'a> {
     }
 
     fn recorded_serving(&self, place: &Place) -> Option<u64> {
-        self.work.slots.get(place).and_then(|slot| slot.serving)
+        self.rollout_record
+            .slots
+            .get(place)
+            .and_then(|slot| slot.serving)
     }
 
     /// Classifies a place whose newest workload matches the spec.
@@ -386,7 +389,7 @@ impl<'a> Inputs<'a> {
         // A workload whose trial is open in the rollout record isn't proven: checks may have paused since its stamp.
         let alone_and_sustained = serving.is_none()
             && has_min_healthy_time(candidate, self.spec, self.now)
-            && !self.work.is_on_trial(candidate)
+            && !self.rollout_record.is_on_trial(candidate)
             && !self.is_edited(candidate);
         if self.memory.steps.exited.contains(&candidate.name) {
             return self.classify_exited(candidate, alone_and_sustained, on_trial);

@@ -224,13 +224,19 @@ impl StepResults {
     }
 
     /// Adds the workloads that this process had to kill to the rollout record, and drops entries of other revisions.
-    pub fn record_kills(&self, work: &mut RolloutRecord, now: Moment) {
-        let revision = work.revision;
-        work.kills.retain(|kill| kill.revision == revision);
+    pub fn record_kills(&self, rollout_record: &mut RolloutRecord, now: Moment) {
+        let revision = rollout_record.revision;
+        rollout_record
+            .kills
+            .retain(|kill| kill.revision == revision);
         for (name, grace) in &self.killed {
-            if work.kills.len() < MAX_KILLS && work.kills.iter().all(|kill| kill.workload != *name)
+            if rollout_record.kills.len() < MAX_KILLS
+                && rollout_record
+                    .kills
+                    .iter()
+                    .all(|kill| kill.workload != *name)
             {
-                work.kills.push(Kill {
+                rollout_record.kills.push(Kill {
                     workload: name.clone(),
                     grace_seconds: grace.as_secs(),
                     at: now,

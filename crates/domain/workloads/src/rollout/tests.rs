@@ -68,13 +68,13 @@ struct Fixture {
     /// The words of the spec after the image and the replicas, such as "alone data".
     spec_options: String,
     observation: Observation,
-    work: RolloutRecord,
+    rollout_record: RolloutRecord,
     memory: Memory,
 }
 
 impl Fixture {
     fn inputs<'a>(&'a self, spec: &'a AppSpec) -> Inputs<'a> {
-        Inputs::new(spec, &self.observation, &self.work, NOW).with_memory(&self.memory)
+        Inputs::new(spec, &self.observation, &self.rollout_record, NOW).with_memory(&self.memory)
     }
 }
 
@@ -125,7 +125,7 @@ fn fixture_with(beside: &str, words: &str) -> Fixture {
         spec_options: beside.to_owned(),
         ..Fixture::default()
     };
-    there.work.revision = REVISION;
+    there.rollout_record.revision = REVISION;
     for words in words
         .split(',')
         .map(str::trim)
@@ -202,11 +202,11 @@ impl Fixture {
 
     fn slot(&mut self, place: &str) -> &mut domain_fleet::store::rollout_record::Slot {
         let place = place.parse().expect("a place");
-        self.work.slots.entry(place).or_default()
+        self.rollout_record.slots.entry(place).or_default()
     }
 
     fn failed(&mut self, place: &str, generation: &str, revision: u64) {
-        self.work.record_failure(FailureRecord {
+        self.rollout_record.record_failure(FailureRecord {
             place: place.parse().expect("a place"),
             generation: parse_generation(generation),
             revision,

@@ -61,8 +61,13 @@ pub fn running<'a>(view: &FleetView<'a>) -> Vec<(&'a String, &'a AppRecord)> {
 /// Returns the wait of each running rollout, by app.
 pub fn all(view: &FleetView<'_>, activity: &Activity) -> BTreeMap<String, Wait> {
     let of_app = |(name, record): (&String, &AppRecord)| {
-        let (spec, work) = (record.spec()?, record.current_work());
-        let inputs = Inputs::new(spec, view.apps.get(name.as_str())?, &work, view.now);
+        let (spec, rollout_record) = (record.spec()?, record.current_record());
+        let inputs = Inputs::new(
+            spec,
+            view.apps.get(name.as_str())?,
+            &rollout_record,
+            view.now,
+        );
         let wait = if record.is_destroyed() {
             for_incus(&inputs, activity).unwrap_or_else(|| Wait::new("the end of its destroy"))
         } else {
@@ -122,7 +127,8 @@ pub(super) fn for_incus(inputs: &Inputs<'_>, activity: &Activity) -> Option<Wait
         let (verb, name) = task.action.as_ref()?;
         let what = if *name == unpack::instance_name(app) {
             "Incus to unpack its image".to_owned()
-        } else if inputs.work.by_name(name).is_some() || inputs.observation.workload(name).is_some()
+        } else if inputs.rollout_record.by_name(name).is_some()
+            || inputs.observation.workload(name).is_some()
         {
             format!("Incus to {verb} {name}")
         } else {
@@ -141,8 +147,8 @@ fn for_network(inputs: &Inputs<'_>, view: &FleetView<'_>) -> Option<Wait> {
     let is_ready = view
         .apps
         .get(owner.as_str())
-        .is_some_and(|seen| seen.workloads.iter().any(is_healthy));
-    (!is_ready && !inputs.work.is_stopped)
+        .is_some_and(|observation| observation.workloads.iter().any(is_healthy));
+    (!is_ready && !inputs.rollout_record.is_stopped)
         .then(|| Wait::new(format!("app {owner}, whose network it uses")))
 }
 
@@ -169,7 +175,7 @@ fn for_slot(inputs: &Inputs<'_>, place: &Place, slot: &Slot<'_>) -> Option<Wait>
         Slot::Missing | Slot::Pending => format!("a workload for {place}"),
         Slot::Outdated(one) | Slot::Unclaimed(one) => format!("the update of {}", one.name),
         Slot::Stopped { workload, .. }
-            if workload.ever_started && inputs.work.is_on_trial(workload) =>
+            if workload.ever_started && inputs.rollout_record.is_on_trial(workload) =>
         {
             format!("another start of {}, which has ended", workload.name)
         }

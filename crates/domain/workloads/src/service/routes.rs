@@ -40,7 +40,7 @@ pub(crate) struct Router<'a> {
     pub(crate) inputs: &'a Inputs<'a>,
     pub(crate) service_state: &'a ServiceState,
     /// The rollout record as it will be after the next steps.
-    pub(crate) work: &'a RolloutRecord,
+    pub(crate) rollout_record: &'a RolloutRecord,
     /// The workloads that the next steps delete or restart.
     pub(crate) leaving: BTreeSet<&'a str>,
 }
@@ -128,7 +128,7 @@ impl Router<'_> {
             .get(&rule.workload)?;
         let failure = (condition.verdict, condition.since);
         let is_lost = matches!(condition.verdict, Verdict::Misrouted | Verdict::Blocked);
-        (is_lost && self.inputs.work.rewrites.get(&rule.workload) != Some(&failure))
+        (is_lost && self.inputs.rollout_record.rewrites.get(&rule.workload) != Some(&failure))
             .then_some(failure)
     }
 
@@ -269,7 +269,7 @@ pub fn need_repair(inputs: &Inputs<'_>) -> bool {
             let router = Router {
                 inputs,
                 service_state,
-                work: inputs.work,
+                rollout_record: inputs.rollout_record,
                 leaving,
             };
             let has_check_proxy = inputs

@@ -50,7 +50,7 @@ pub fn names(fleet: &Fleet, stack: &str) -> Names {
             .spec()
             .and_then(|spec| fleet.apps.get(spec.networking.network_of.as_ref()?))
             .unwrap_or(record);
-        let slot = own_or_shared.work.slots.get(&Place::FIRST);
+        let slot = own_or_shared.rollout_record.slots.get(&Place::FIRST);
         if let Some((part, address)) = part.zip(slot.and_then(|slot| slot.address.as_ref())) {
             for name in part.names() {
                 names.entry(name.to_owned()).or_insert(address.ipv4);

@@ -23,8 +23,8 @@ impl Mover<'_> {
         let (cluster, fence) = (&self.context.cluster, self.fence());
         let site = self.site_for_clean_up().await?;
         self.note_home(&site).await?;
-        for (app, seen) in &site.apps {
-            let changes = autostart::changes(&site.fleet.app(app), seen);
+        for (app, observation) in &site.apps {
+            let changes = autostart::changes(&site.fleet.app(app), observation);
             retry_transient(|| protection::autostart::set(&self.context, &changes)).await?;
         }
         for volume in self.record.snapshotted(&site) {

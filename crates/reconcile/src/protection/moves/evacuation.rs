@@ -103,10 +103,10 @@ pub async fn away_from(context: &Context, unit: &Unit, member: &str) -> Result<(
 
 /// Returns the first move that passes its dry run, or else [`Error::Preflight`].
 async fn possible_move(cluster: &Cluster, unit: &Unit, member: &str) -> Result<Request, Error> {
-    let look = snapshot::read_basic(cluster).await?;
-    let (members, instances) = (&look.listing.members, &look.listing.instances);
+    let snapshot = snapshot::read_basic(cluster).await?;
+    let (members, instances) = (&snapshot.listing.members, &snapshot.listing.instances);
     let mut issues = Vec::new();
-    for request in evacuation_requests(&look.fleet, unit, member, members, instances) {
+    for request in evacuation_requests(&snapshot.fleet, unit, member, members, instances) {
         let (mut plan, _) = dry_run(cluster, &request).await?;
         if plan.issues.is_empty() {
             return Ok(request);

@@ -54,17 +54,17 @@ async fn read(cluster: &Cluster, unit: &Unit, further: Further<'_>) -> Result<Si
     let snapshot = snapshot.with_listed_volumes(&cluster.project, volumes);
     let mut apps = Vec::new();
     for app in unit.apps(&snapshot.fleet) {
-        let mut seen = snapshot.app(&app);
-        facts.forbid_members(&mut seen);
+        let mut observation = snapshot.app(&app);
+        facts.forbid_members(&mut observation);
         if let Some(spec) = snapshot
             .fleet
             .apps
             .get(&app)
             .and_then(|record| record.spec())
         {
-            crate::preflight::hardware::annotate(cluster, spec, &facts, &mut seen).await;
+            crate::preflight::hardware::annotate(cluster, spec, &facts, &mut observation).await;
         }
-        apps.push((app, seen));
+        apps.push((app, observation));
     }
     let (mut stack_volumes, mut jobs) = (BTreeSet::new(), Vec::new());
     if let Unit::Stack(name) = unit {
@@ -112,7 +112,7 @@ pub(crate) async fn dry_run_of(
         .iter()
         .any(|one| one.name == request.to && one.status == MemberStatus::Online)
     {
-        for (spec, seen) in site.specs() {
+        for (spec, observation) in site.specs() {
             let placed = AppSpec {
                 placement: Some(Placement::on_member(&request.to)),
                 ..spec.clone()
@@ -121,7 +121,7 @@ pub(crate) async fn dry_run_of(
                 cluster,
                 &placed,
                 &site.facts,
-                seen,
+                observation,
             ))
             .await?;
             plan.issues.extend(missing);

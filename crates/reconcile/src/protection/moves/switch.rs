@@ -116,10 +116,10 @@ impl Mover<'_> {
             name: name.clone(),
             grace,
         };
-        let mut work = record.current_work();
-        record_stops(&mut work, &[step], seen, clock::now());
+        let mut rollout_record = record.current_record();
+        record_stops(&mut rollout_record, &[step], seen, clock::now());
         Rollout::new(&self.context, spec, &record)
-            .record(work)
+            .record(rollout_record)
             .await?;
         workload::stop(&self.fence(), name, grace).await?;
         execute::detach_volumes(&self.fence(), name).await

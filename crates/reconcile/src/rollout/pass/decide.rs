@@ -45,11 +45,11 @@ impl Passes<'_, '_> {
         let Err(failed) = self.memory.steps.observe(observation, strategy) else {
             return Ok(());
         };
-        let mut work = self.rollout.work.clone();
-        work.record_failed_create(&failed.name, &self.rollout.spec.hash());
-        if work != self.rollout.work {
+        let mut rollout_record = self.rollout.rollout_record.clone();
+        rollout_record.record_failed_create(&failed.name, &self.rollout.spec.hash());
+        if rollout_record != self.rollout.rollout_record {
             // Ignore a failed write, so that the caller reports why the create has failed.
-            let _ = self.rollout.record(work).await;
+            let _ = self.rollout.record(rollout_record).await;
         }
         Err(match self.create_errors.remove(&failed.name) {
             Some(error) => error.into(),
@@ -73,7 +73,7 @@ impl Passes<'_, '_> {
             .map(|one| if has_clients { one.inside() } else { one })
             .collect();
         let (dialer, secrets) = (self.rollout.context.dialer(), &self.rollout.secrets);
-        let (guest, work) = (&self.rollout.context.guest, &self.rollout.work);
+        let (guest, rollout_record) = (&self.rollout.context.guest, &self.rollout.rollout_record);
         let check = |target: ProbeTarget| async move {
             let mut probe =
                 health::probe(cluster, dialer, &target, &spec.effective_check(), secrets).await?;
@@ -81,7 +81,7 @@ impl Passes<'_, '_> {
             if probe == Probe::Healthy
                 && observation
                     .workload(&target.name)
-                    .is_some_and(|one| guest.apply_to(one, spec, work, kept))
+                    .is_some_and(|one| guest.apply_to(one, spec, rollout_record, kept))
             {
                 probe = Box::pin(health::guest::probe(cluster, &target.name, guest)).await?;
             }
@@ -107,7 +107,7 @@ impl Passes<'_, '_> {
             if let Ok(fleet) = store::read_fleet(cluster).await {
                 let agents = Agents {
                     record: &fleet.app(&spec.name),
-                    seen: observation,
+                    observation: observation,
                     lead: fleet.lead.as_ref(),
                 };
                 health

@@ -101,7 +101,7 @@ impl Passes<'_, '_> {
             fingerprint: &create.fingerprint,
             member_fingerprints: &create.member_fingerprints,
             render: &create.render,
-            is_stopped: self.rollout.work.is_stopped,
+            is_stopped: self.rollout.rollout_record.is_stopped,
             on_loss: rollout.on_loss,
         };
         let run = |lane: Vec<Step>| async move {

@@ -51,7 +51,11 @@ impl Passes<'_, '_> {
 
 impl Hosts {
     /// Updates the hosts files, unless their `Inputs` are unchanged since the last successful update.
-    async fn sync(&mut self, rollout: &Rollout<'_>, seen: &Observation) -> Result<(), Error> {
+    async fn sync(
+        &mut self,
+        rollout: &Rollout<'_>,
+        observation: &Observation,
+    ) -> Result<(), Error> {
         // The stack or the network that the app has left must lose its names.
         let mut scopes = BTreeSet::new();
         for spec in [Some(rollout.spec), rollout.found.last_good()]
@@ -80,21 +84,23 @@ impl Hosts {
             return Ok(());
         }
         let addresses = rollout
-            .work
+            .rollout_record
             .slots
             .values()
             .filter_map(|slot| Some(slot.address.as_ref()?.ipv4));
-        let running = seen
+        let running = observation
             .workloads
             .iter()
             .filter(|one| one.status == Status::Running);
         let starts = running.map(|one| (one.name.clone(), one.started_at.clone()));
         let is_private = !rollout.spec.networking.private_networks.is_empty();
-        let serving = seen.workloads.iter().filter(|one| {
-            is_private && rollout.work.serves(one) && !rollout.work.is_pending_delete(one)
+        let serving = observation.workloads.iter().filter(|one| {
+            is_private
+                && rollout.rollout_record.serves(one)
+                && !rollout.rollout_record.is_pending_delete(one)
         });
         let inputs = Some(Inputs {
-            connected: seen
+            connected: observation
                 .nics
                 .values()
                 .filter(|nics| {
@@ -122,7 +128,7 @@ impl Hosts {
                     (
                         Err(Error::Rollout(RolloutError::HostsFile { workload, reason })),
                         Scope::Network(_),
-                    ) if seen.workload(&workload).is_none() => {
+                    ) if observation.workload(&workload).is_none() => {
                         tracing::warn!("{workload} lacks the current names: {reason}")
                     }
                     (result, _) => result?,

@@ -27,7 +27,7 @@ impl Passes<'_, '_> {
     pub(super) async fn observe(&mut self) -> Result<Option<Observation>, Error> {
         self.now = clock::now();
         if self.suspend.was_suspended(self.now, Instant::now()) {
-            self.rollout.work.restart_trials();
+            self.rollout.rollout_record.restart_trials();
             self.memory.silent_members = SilentMembers::default();
             self.memory.health.has_gap = true;
         }
@@ -71,7 +71,7 @@ impl Passes<'_, '_> {
         let pending = if self.recorded().all(|one| self.created.contains(&one.name)) {
             crate::service::migration::migrating(cluster, spec).await?
         } else {
-            busy_instances(cluster, &spec.name, &self.rollout.work).await?
+            busy_instances(cluster, &spec.name, &self.rollout.rollout_record).await?
         };
         let (listing, mut observation) = self.list(&pending).await?;
         observation.pending = pending;
@@ -80,7 +80,7 @@ impl Passes<'_, '_> {
         crate::preflight::hardware::annotate(cluster, spec, &target.facts, &mut observation).await;
         // A trial has a pass each second. It only waits and stamps, so it needs no new facts about volumes and members.
         let is_placed = has_every_workload(spec, &observation)
-            && self.rollout.work.relocations.is_empty()
+            && self.rollout.rollout_record.relocations.is_empty()
             && observation
                 .workloads
                 .iter()
@@ -106,7 +106,12 @@ impl Passes<'_, '_> {
             let facts = facts::with_current_instances(cluster, &target.facts).await?;
             observation.occupied = occupied_members(spec, &facts, &observation);
         }
-        let inputs = Inputs::new(spec, &observation, &self.rollout.work, clock::now());
+        let inputs = Inputs::new(
+            spec,
+            &observation,
+            &self.rollout.rollout_record,
+            clock::now(),
+        );
         let service_state =
             self.tracker
                 .observe(self.rollout.context, &inputs, &target.facts, &listing);
@@ -131,15 +136,15 @@ impl Passes<'_, '_> {
         let cluster = self.rollout.cluster();
         let mut relists = 0;
         loop {
-            let (mut listing, mut seen) = self.list_once().await?;
-            if may_be_frozen(&seen) {
+            let (mut listing, mut observation) = self.list_once().await?;
+            if may_be_frozen(&observation) {
                 // A freeze may have ended between the list and the read of its record.
-                (listing, seen) = self.list_once().await?;
+                (listing, observation) = self.list_once().await?;
             }
             let is_listed = |name: &String| {
-                seen.workload(name).is_some()
-                    || seen.unclear.contains(name)
-                    || seen.foreign.contains_key(name)
+                observation.workload(name).is_some()
+                    || observation.unclear.contains(name)
+                    || observation.foreign.contains_key(name)
                     || pending.contains(name)
             };
             let missed: Vec<String> = self
@@ -149,7 +154,7 @@ impl Passes<'_, '_> {
                 .cloned()
                 .collect();
             if relists == MAX_RELISTS || !observe::has_any(cluster, &missed).await? {
-                return Ok((listing, seen));
+                return Ok((listing, observation));
             }
             relists += 1;
             sleep(PROBE_INTERVAL).await;
@@ -161,26 +166,33 @@ impl Passes<'_, '_> {
     async fn list_once(&self) -> Result<(Arc<Listing>, Observation), Error> {
         let (cluster, app) = (self.rollout.cluster(), &self.rollout.spec.name);
         let listing = observe::list(cluster).await?;
-        let mut seen = listing.of_app(app, &self.rollout.work);
-        if may_be_frozen(&seen) {
-            let work = RolloutRecord {
-                frozen: store::read_fleet(cluster).await?.app(app).work.frozen,
-                ..self.rollout.work.clone()
+        let mut observation = listing.of_app(app, &self.rollout.rollout_record);
+        if may_be_frozen(&observation) {
+            let rollout_record = RolloutRecord {
+                frozen: store::read_fleet(cluster)
+                    .await?
+                    .app(app)
+                    .rollout_record
+                    .frozen,
+                ..self.rollout.rollout_record.clone()
             };
-            seen = listing.of_app(app, &work);
+            observation = listing.of_app(app, &rollout_record);
         }
-        Ok((listing, seen))
+        Ok((listing, observation))
     }
 
     /// Returns the recorded workloads that should exist.
     fn recorded(&self) -> impl Iterator<Item = &WorkloadRecord> {
-        let slots = self.rollout.work.slots.values();
+        let slots = self.rollout.rollout_record.slots.values();
         slots
             .flat_map(|slot| &slot.workloads)
             .filter(|one| !one.pending_delete)
     }
 }
 
-fn may_be_frozen(seen: &Observation) -> bool {
-    seen.workloads.iter().any(|one| one.status == Status::Other)
+fn may_be_frozen(observation: &Observation) -> bool {
+    observation
+        .workloads
+        .iter()
+        .any(|one| one.status == Status::Other)
 }

@@ -23,25 +23,31 @@ impl Passes<'_, '_> {
     /// Adds workload kills, stops and `volatile.uuid` values to the rollout record in `decision`, and redacts secrets.
     pub(super) fn annotate(&self, decision: Decision, observation: &Observation) -> Decision {
         let rollout = &*self.rollout;
-        let mut decision = decision.redact_secrets(&rollout.secrets, &rollout.work);
-        let Decision { work, steps, .. } = &mut decision;
-        self.memory.steps.record_kills(work, self.now);
-        record_stops(work, steps, observation, self.now);
+        let mut decision = decision.redact_secrets(&rollout.secrets, &rollout.rollout_record);
+        let Decision {
+            rollout_record,
+            steps,
+            ..
+        } = &mut decision;
+        self.memory.steps.record_kills(rollout_record, self.now);
+        record_stops(rollout_record, steps, observation, self.now);
         if rollout.scope == Scope::Repairs {
             // A repair keeps the failure of the last rollout in the record.
-            work.failure.clone_from(&rollout.found.work.failure);
+            rollout_record
+                .failure
+                .clone_from(&rollout.found.rollout_record.failure);
         }
-        if !steps.is_empty() || work.failure != rollout.work.failure {
+        if !steps.is_empty() || rollout_record.failure != rollout.rollout_record.failure {
             record_decision(
-                work,
+                rollout_record,
                 &self.inputs(observation),
                 steps,
                 &rollout.context.author(),
             );
         }
         // The workloads' UUIDs alone aren't worth a write, so add them only if the record will be written anyway.
-        if *work != rollout.work || steps.iter().any(Step::needs_record) {
-            work.record_uuids(observation);
+        if *rollout_record != rollout.rollout_record || steps.iter().any(Step::needs_record) {
+            rollout_record.record_uuids(observation);
         }
         decision
     }
@@ -66,10 +72,12 @@ impl Passes<'_, '_> {
     /// execute the steps of the same record.
     pub(super) async fn record(&mut self, decision: &Decision) -> Result<bool, Error> {
         let has_changes = decision.steps.iter().any(Step::needs_record);
-        if decision.work == self.rollout.work && (self.records.owns_record || !has_changes) {
+        if decision.rollout_record == self.rollout.rollout_record
+            && (self.records.owns_record || !has_changes)
+        {
             return Ok(true);
         }
-        match self.rollout.record(decision.work.clone()).await {
+        match self.rollout.record(decision.rollout_record.clone()).await {
             Ok(()) => self.records.owns_record = true,
             Err(error) => self.catch_up(error).await?,
         }

@@ -27,8 +27,8 @@ async fn a_move_names_the_root_disk_and_the_snapshots_that_it_deletes() {
     }
     let catalog = catalog::read(&site.cluster, &db(), None).await;
     let point = &catalog.expect("a catalog").local[0];
-    let look = snapshot::read(&site.cluster).await.expect("a look");
-    let (view, volumes) = (look.view("default"), &look.stored_volumes);
+    let snapshot = snapshot::read(&site.cluster).await.expect("a look");
+    let (view, volumes) = (snapshot.view("default"), &snapshot.stored_volumes);
     let evacuation = MemberWork::Evacuation.describe(&view, volumes, "m1");
     for text in [dry_run(&site, "m2").await, evacuation.join("\n")] {
         assert!(text.contains(ERASES) && text.contains(&point.id), "{text}");
@@ -64,10 +64,11 @@ async fn work_on_a_member_names_the_apps_and_jobs_that_it_interrupts() {
     jobs::apply(&site.person(), &dump).await.expect("a job");
     sleep(seconds(120)).await;
 
-    let look = snapshot::read(&site.cluster).await.expect("a look");
-    let view = look.view("default");
-    let describe =
-        |work: MemberWork, member: &str| work.describe(&view, &look.stored_volumes, member);
+    let snapshot = snapshot::read(&site.cluster).await.expect("a look");
+    let view = snapshot.view("default");
+    let describe = |rollout_record: MemberWork, member: &str| {
+        rollout_record.describe(&view, &snapshot.stored_volumes, member)
+    };
     let of_jobs = [
         "These jobs may miss their schedule: dump.",
         "These jobs are running, and may fail: dump.",
@@ -98,7 +99,10 @@ async fn work_on_a_member_names_the_apps_and_jobs_that_it_interrupts() {
         domain_workloads::power::interruption::of_power(&view, &["db".to_owned()], Action::Stop),
         of_jobs
     );
-    assert_eq!(interruption::running_work(&look.fleet, "db"), [of_jobs[1]]);
+    assert_eq!(
+        interruption::running_work(&snapshot.fleet, "db"),
+        [of_jobs[1]]
+    );
 }
 
 #[tokio::test(start_paused = true)]

@@ -46,7 +46,7 @@ async fn a_system_container_stays_on_its_evacuated_member_and_would_not_fail_ove
     .await;
     let obstacle = site.obstacle_to_failover().await.expect("an obstacle");
     assert!(obstacle.contains("m1 is evacuated"), "{obstacle}");
-    let look = snapshot::read_basic(&site.cluster).await.expect("a look");
-    let down = left_by_evacuation(&look.view("default"), "m1").expect("an app");
+    let snapshot = snapshot::read_basic(&site.cluster).await.expect("a look");
+    let down = left_by_evacuation(&snapshot.view("default"), "m1").expect("an app");
     assert!(down.ends_with(": db."), "{down}");
 }

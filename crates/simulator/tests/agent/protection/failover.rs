@@ -214,8 +214,8 @@ async fn an_app_whose_volume_is_lost_never_starts_empty_next_to_its_copy() {
 async fn what_if_names_the_age_of_the_copy_or_why_there_is_no_failover() {
     let site = Site::with(&[]).await;
     let fate = async || {
-        let look = snapshot::read(&site.cluster).await.expect("a look");
-        let all = Outlook::of(&look.view("default"), "m1").workloads;
+        let snapshot = snapshot::read(&site.cluster).await.expect("a look");
+        let all = Outlook::of(&snapshot.view("default"), "m1").workloads;
         all.into_iter()
             .find(|(app, ..)| app == "db")
             .expect("db")
@@ -244,8 +244,8 @@ async fn what_if_names_the_age_of_the_copy_or_why_there_is_no_failover() {
 #[tokio::test(start_paused = true)]
 async fn what_if_names_the_apps_that_lose_their_standby() {
     let site = with_copy(Driver::Zfs).await;
-    let look = snapshot::read(&site.cluster).await.expect("a look");
-    let view = look.view("default");
+    let snapshot = snapshot::read(&site.cluster).await.expect("a look");
+    let view = snapshot.view("default");
     let units = ["m1", "m2", "m3"].map(|member| {
         Vec::from_iter(units_with_copy_on(
             &view,

@@ -155,8 +155,8 @@ async fn after_the_removal_of_its_member_status_names_the_restore_of_an_app() {
 async fn an_app_on_a_silent_member_is_unknown_until_a_person_confirms_that_it_is_off() {
     let site = Site::with(&["db"]).await;
     let state = async || {
-        let look = snapshot::read(&site.cluster).await.expect("a look");
-        AppState::of(&look.view("default"), "db", true, 0)
+        let snapshot = snapshot::read(&site.cluster).await.expect("a look");
+        AppState::of(&snapshot.view("default"), "db", true, 0)
     };
     let home = site.member_of("db");
     site.control.cut_off(&home);
@@ -173,8 +173,8 @@ async fn a_probe_that_reaches_no_online_member_proves_nothing() {
     let site = Site::with(&[]).await;
     site.control.power_off("m3");
     sleep(seconds(30)).await;
-    let look = snapshot::read(&site.cluster).await.expect("a look");
-    let dead = &look.listing.urls["m3"];
+    let snapshot = snapshot::read(&site.cluster).await.expect("a look");
+    let dead = &snapshot.listing.urls["m3"];
     let only = |is_dead: bool| {
         async move |address: String| {
             if dead.ends_with(&address) == is_dead {
@@ -184,8 +184,8 @@ async fn a_probe_that_reaches_no_online_member_proves_nothing() {
             }
         }
     };
-    assert!(reaches_members(&look, only(false)).await);
-    assert!(!reaches_members(&look, only(true)).await);
+    assert!(reaches_members(&snapshot, only(false)).await);
+    assert!(!reaches_members(&snapshot, only(true)).await);
 }
 
 #[tokio::test(start_paused = true)]
@@ -199,8 +199,8 @@ async fn an_app_that_an_evacuation_has_stopped_is_not_healthy() {
     )
     .await;
     sleep(seconds(30)).await;
-    let look = snapshot::read(&site.cluster).await.expect("a look");
-    let state = AppState::of(&look.view("default"), "db", false, 0);
+    let snapshot = snapshot::read(&site.cluster).await.expect("a look");
+    let state = AppState::of(&snapshot.view("default"), "db", false, 0);
     assert_eq!(state, AppState::Stopped);
     site.expect_in_status(&format!("waits for the evacuated member {home}"))
         .await;

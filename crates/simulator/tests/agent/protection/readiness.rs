@@ -9,10 +9,8 @@ use super::*;
 
 /// Returns the status and the fates without m1, as if `db` had an automatic failover and m1's agent had written `state`.
 async fn advice(site: &Site, is_armed: bool, state: LeaseMember) -> String {
-    let look = snapshot::read_for_status(&site.cluster)
-        .await
-        .expect("a look");
-    let mut fleet = (*look.fleet).clone();
+    let snapshot = status::read(&site.cluster).await.expect("a look");
+    let mut fleet = (*snapshot.fleet).clone();
     let standby = fleet.apps.get_mut("db").and_then(|record| {
         record
             .entry
@@ -42,10 +40,10 @@ async fn advice(site: &Site, is_armed: bool, state: LeaseMember) -> String {
     fleet.lease_members.insert("m1".to_owned(), state);
     let view = FleetView {
         fleet: &fleet,
-        ..look.view("default")
+        ..snapshot.view("default")
     };
     let report =
-        domain_automation::agent::report::complete(&view, &look.volume_findings("default"));
+        domain_automation::agent::report::complete(&view, &snapshot.volume_findings("default"));
     let fates = Outlook::of(&view, "m1").workloads.into_iter();
     let fates = Vec::from_iter(fates.map(|(_, name, fate)| format!("{name} {fate}")));
     format!("{report:#?}\n{fates:#?}")

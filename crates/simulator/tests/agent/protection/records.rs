@@ -99,18 +99,18 @@ async fn the_status_of_one_app_names_a_record_that_blocks_all() {
 async fn a_rollout_keeps_the_fields_of_a_later_release() {
     let site = Site::with(&["web"]).await;
     let web = site.fleet().await.app("web");
-    let mut record = json!(web.work);
+    let mut record = json!(web.rollout_record);
     record["later"] = json!([1]);
     site.store_record(
-        &format!("work.web.r{}", web.work_revision + 1),
+        &format!("work.web.r{}", web.record_number + 1),
         RolloutRecord::KEY,
         &record,
     )
     .await;
     site.deploy("web", "v2").await;
     let after = site.fleet().await.app("web");
-    assert!(after.work_revision > web.work_revision + 1);
-    assert_eq!(json!(after.work)["later"], json!([1]));
+    assert!(after.record_number > web.record_number + 1);
+    assert_eq!(json!(after.rollout_record)["later"], json!([1]));
 }
 
 #[tokio::test(start_paused = true)]

@@ -20,7 +20,7 @@ pub(super) fn succeeded(cluster: &Cluster, planned: Value, app: &App) -> Applied
         (Progress::WithAgent, Some(spec)) => phase::of(&Inputs::new(
             spec,
             &app.observation,
-            &app.record.work,
+            &app.record.rollout_record,
             clock::now(),
         )),
         _ if app.observation.health.has_failure() => Phase::Degraded,
@@ -28,7 +28,7 @@ pub(super) fn succeeded(cluster: &Cluster, planned: Value, app: &App) -> Applied
     };
     let state = completed(planned, app, phase);
     let mut applied = Applied::new(state).private(private(cluster, app));
-    let kills = app.record.work.kills.iter();
+    let kills = app.record.rollout_record.kills.iter();
     applied.diagnostics.extend(diagnose::kills(
         kills.filter(|kill| kill.revision == app.record.revision()),
         app.record.spec(),
@@ -43,12 +43,12 @@ pub(super) fn created_in_part(
     app: &App,
     diagnostic: Diagnostic,
 ) -> Applied {
-    let (seen, work) = (&app.observation, &app.record.work);
+    let (seen, rollout_record) = (&app.observation, &app.record.rollout_record);
     let phase = spec(app).map_or(Phase::Unknown, |spec| {
-        phase::of(&Inputs::new(spec, seen, work, clock::now()))
+        phase::of(&Inputs::new(spec, seen, rollout_record, clock::now()))
     });
     let mut state = completed(planned, app, phase);
-    state.set_attr("last_error", state::last_error(work));
+    state.set_attr("last_error", state::last_error(rollout_record));
     Applied::failed(state, diagnostic).private(private(cluster, app))
 }
 

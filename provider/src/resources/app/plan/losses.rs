@@ -29,7 +29,7 @@ pub(super) fn warnings(seen: &Private, change: Change<'_>) -> Vec<Diagnostic> {
     };
     let (actor, cause) = match change {
         Change::Destroys => ("The apply will", "The app is destroyed."),
-        Change::Keeps(_) if seen.work.is_stopped => {
+        Change::Keeps(_) if seen.rollout_record.is_stopped => {
             ("The next start will", "This change deletes a workload.")
         }
         Change::Keeps(_) => ("The apply will", "This change deletes a workload."),
@@ -53,11 +53,11 @@ pub(super) fn warnings(seen: &Private, change: Change<'_>) -> Vec<Diagnostic> {
         disks.push("To keep it, set `root_disk = { keep = true }`.".to_owned());
     }
     let disks = warn("erase the root disk", &disks);
-    let work = warn("interrupt running work", &seen.running_work).filter(|_| {
+    let rollout_record = warn("interrupt running work", &seen.running_work).filter(|_| {
         seen.observation
             .workloads
             .iter()
             .any(|one| is_deleted(&one))
     });
-    disks.into_iter().chain(work).collect()
+    disks.into_iter().chain(rollout_record).collect()
 }

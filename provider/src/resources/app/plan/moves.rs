@@ -48,7 +48,7 @@ pub(super) fn before_rollout(
     observation: Observation,
 ) -> (Vec<String>, Observation, RolloutRecord) {
     let (leaving, to) = (leaving(spec, seen), spec.member().unwrap_or_default());
-    let (mut observation, mut work) = (observation, seen.work.clone());
+    let (mut observation, mut rollout_record) = (observation, seen.rollout_record.clone());
     let disk = if spec.keeps_root_disk() {
         " with the root disk"
     } else {
@@ -62,7 +62,7 @@ pub(super) fn before_rollout(
         )
     });
     if Method::of(spec) != Method::Copy {
-        work.relocations = Relocation::of_all(leaving.iter().copied(), to, "");
+        rollout_record.relocations = Relocation::of_all(leaving.iter().copied(), to, "");
     } else if !leaving.is_empty() {
         for workload in observation
             .workloads
@@ -85,7 +85,7 @@ pub(super) fn before_rollout(
             .filter_map(|one| one.member.as_mut())
             .for_each(|member| to.clone_into(member));
     }
-    (steps.collect(), observation, work)
+    (steps.collect(), observation, rollout_record)
 }
 
 /// Refuses a move that would stop the app without `placement.allow_stop`.

@@ -196,13 +196,13 @@ fn candidate_of_an_interrupted_apply_is_promoted() {
 #[test]
 fn failed_candidate_is_not_resumed() {
     let (state, mut seen) = with_candidate();
-    seen.work.failure = Some(failed(0, 1));
+    seen.rollout_record.failure = Some(failed(0, 1));
     let plan = planned(config("app/v2", "1"), &state, seen.write());
     let steps = plan.attr("rollout_steps").as_list().unwrap_or_default();
     let taken_up = Value::from("replica 0: promote generation 1, remove generation 0");
     assert!(!steps.contains(&taken_up), "{steps:?}");
     // A recorded failure of a different image doesn't count, so the plan promotes the candidate.
-    if let Some(failure) = &mut seen.work.failure {
+    if let Some(failure) = &mut seen.rollout_record.failure {
         failure.image = "app/v0".to_owned();
     }
     let plan = planned(config("app/v2", "1"), &state, seen.write());
@@ -214,7 +214,7 @@ fn failed_candidate_is_not_resumed() {
 #[test]
 fn retry_of_a_failed_image_uses_the_current_digest() {
     let (state, mut seen) = with_candidate();
-    seen.work.failure = Some(failed(1, 0));
+    seen.rollout_record.failure = Some(failed(1, 0));
     let told = |stands_for: &str, image: &str| -> Vec<String> {
         let failed_image = Some(stands_for.to_owned());
         let seen = Private {
@@ -248,7 +248,7 @@ fn failure_triggers_a_new_lookup_of_an_unchanged_alias() {
     };
     seen.failed_image = Some("d2".to_owned());
     assert_eq!(digest(&changed, &seen).as_deref(), Some("d1"), "no failure");
-    seen.work.failure = Some(domain_fleet::store::rollout_record::FailureRecord {
+    seen.rollout_record.failure = Some(domain_fleet::store::rollout_record::FailureRecord {
         image: "app/v1".to_owned(),
         ..failed(0, 1)
     });

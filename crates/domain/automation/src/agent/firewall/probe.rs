@@ -125,13 +125,13 @@ pub fn isolated_workloads(
     only: Option<&[&str]>,
 ) -> BTreeMap<Option<String>, Vec<IsolatedWorkload>> {
     let mut members = BTreeMap::<_, Vec<_>>::new();
-    for (app, seen) in view
+    for (app, observation) in view
         .apps
         .iter()
         .filter(|(app, _)| only.is_none_or(|only| only.contains(app)))
     {
-        for workload in &seen.workloads {
-            let mut links = seen
+        for workload in &observation.workloads {
+            let mut links = observation
                 .nics
                 .get(&workload.name)
                 .into_iter()

@@ -31,9 +31,12 @@ pub(crate) fn add_published(report: &mut Report, view: &FleetView<'_>, only: Opt
             continue;
         };
         let is_here = |app: &&str| {
-            view.apps
-                .get(app)
-                .is_some_and(|seen| seen.workloads.iter().any(|one| one.member == *member))
+            view.apps.get(app).is_some_and(|observation| {
+                observation
+                    .workloads
+                    .iter()
+                    .any(|one| one.member == *member)
+            })
         };
         if firewall.incus == Rules::Missing && only.is_none_or(|only| only.iter().any(is_here)) {
             let machine = machine(member.as_deref());

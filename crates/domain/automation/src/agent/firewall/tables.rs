@@ -14,19 +14,20 @@ use super::FIRST_RETRY;
 /// Returns the port of each table that the running workloads of a member have loaded, or need.
 pub fn probe_ports(view: &FleetView<'_>, member: &Option<String>) -> BTreeSet<u16> {
     let mut ports = BTreeSet::new();
-    for seen in view.apps.values() {
-        for workload in seen
+    for observation in view.apps.values() {
+        for workload in observation
             .workloads
             .iter()
             .filter(|one| one.member == *member && one.status == Status::Running)
         {
-            let nics = seen.nics.get(&workload.name);
+            let nics = observation.nics.get(&workload.name);
             if nics.is_some_and(|nics| !nics.private_addresses.is_empty()) {
                 ports.insert(tunnels::PORT);
             }
             // A workload of an earlier release has no hook for its service.
-            let has_service = seen.service_state.as_ref().is_some_and(|state| {
-                state.rules().next().is_some() && !state.is_on_own_bridge(seen, &workload.name)
+            let has_service = observation.service_state.as_ref().is_some_and(|state| {
+                state.rules().next().is_some()
+                    && !state.is_on_own_bridge(observation, &workload.name)
             });
             if has_service || nics.is_some_and(|nics| nics.loads_hairpin) {
                 ports.insert(hairpin::PROBE_PORT);

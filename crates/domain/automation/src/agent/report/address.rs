@@ -20,7 +20,7 @@ pub(super) fn report(
         .apps
         .get(app)
         .into_iter()
-        .flat_map(|seen| &seen.workloads);
+        .flat_map(|observation| &observation.workloads);
     if workloads.any(|one| readiness::is_cut_off(view, one)) {
         return;
     }

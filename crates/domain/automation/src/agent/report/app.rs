@@ -27,7 +27,7 @@ struct App<'a> {
     name: &'a str,
     spec: &'a AppSpec,
     record: &'a AppRecord,
-    seen: &'a Observation,
+    observation: &'a Observation,
     /// Whether the agent repairs this app: an agent is acting, and the app is not on hold.
     is_repaired_by_agent: bool,
 }
@@ -36,14 +36,14 @@ pub(super) fn report(
     view: &FleetView<'_>,
     name: &str,
     record: &AppRecord,
-    seen: &Observation,
+    observation: &Observation,
     report: &mut Report,
 ) {
     let unit = view.fleet.unit_of(name);
     let mut unreadable = view.fleet.findings_that_block(&Blocked::Unit(unit.clone()));
     unreadable.extend(view.fleet.revision_finding(Kind::App, name));
     if !unreadable.is_empty() && record.progress() != Progress::Gone {
-        if !seen.workloads.iter().any(is_up) && record.stopped().is_none() {
+        if !observation.workloads.iter().any(is_up) && record.stopped().is_none() {
             let summary = format!("App {name} has no running workload");
             unreadable.push(Finding::new(
                 summary,
@@ -86,19 +86,19 @@ pub(super) fn report(
         name,
         spec,
         record,
-        seen,
+        observation,
         is_repaired_by_agent: is_kept,
     };
     report
         .notes
         .extend(hold.map(|hold| hold.note(&format!("App {name}"))));
-    report.notes.extend(seen.copies(name).map(|copy| {
+    report.notes.extend(observation.copies(name).map(|copy| {
         Finding::new(
             format!("Instance {copy} is a copy of a workload of app {name}"),
             "The agent leaves it alone.",
         )
     }));
-    for (workload, origin) in seen.left_by_evacuation() {
+    for (workload, origin) in observation.left_by_evacuation() {
         let what = format!(
             "An unfinished evacuation or restore has left workload {workload} away from {origin}"
         );
@@ -118,7 +118,7 @@ pub(super) fn report(
             "It starts when the evacuation ends.",
         ));
     }
-    let kills = record.work.kills.iter();
+    let kills = record.rollout_record.kills.iter();
     report.notes.extend(
         kills.map(|kill| Finding::new(kill.summary(), Kill::advice(Some(spec))).since(kill.at)),
     );
@@ -129,27 +129,31 @@ pub(super) fn report(
     report
         .notes
         .extend(record.stopped().map(|stopped| stopped.note(name)));
-    report
-        .notes
-        .extend(crate::usage::forecast::killed(name, &record.work, view.now));
+    report.notes.extend(crate::usage::forecast::killed(
+        name,
+        &record.rollout_record,
+        view.now,
+    ));
     report.notes.extend(shared::note(name, record));
-    if let Some(problem) = shared::problem(name, record, seen, view) {
+    if let Some(problem) = shared::problem(name, record, observation, view) {
         problems.push(problem);
     } else if !record.is_destroyed() && !record.must_stay_off() {
         problems.extend(app.workload_problems());
-        let cut_off = seen
+        let cut_off = observation
             .workloads
             .iter()
             .filter(|one| readiness::is_cut_off(view, one));
         match Vec::from_iter(cut_off.map(readiness::cut_off)) {
-            none if none.is_empty() => problems.extend(health::problems(spec, seen, is_kept)),
+            none if none.is_empty() => {
+                problems.extend(health::problems(spec, observation, is_kept))
+            }
             cut_off => problems.extend(cut_off),
         }
-        problems.extend(seen.edit_findings());
-        report.notes.extend(seen.rescue_findings());
+        problems.extend(observation.edit_findings());
+        report.notes.extend(observation.rescue_findings());
         report
             .notes
-            .extend(health::notes(seen, &record.work, view.now));
+            .extend(health::notes(observation, &record.rollout_record, view.now));
     }
     if problems.is_empty() {
         problems.extend(app.phase_problem());
@@ -184,12 +188,12 @@ impl App<'_> {
     fn crowding_note(&self) -> Option<Finding> {
         let (workload, other) = spread::crowded(&Inputs::new(
             self.spec,
-            self.seen,
-            &self.record.work,
+            self.observation,
+            &self.record.rollout_record,
             self.view.now,
         ))?;
         let (name, member) = (&workload.name, workload.member.as_ref()?);
-        let count = placement::count_on(self.seen, member);
+        let count = placement::count_on(self.observation, member);
         let rebalances = self
             .view
             .fleet
@@ -200,7 +204,7 @@ impl App<'_> {
             self.name,
             workload.place.key()
         );
-        let help = match spread::not_before(&self.record.work, workload) {
+        let help = match spread::not_before(&self.record.rollout_record, workload) {
             _ if spread::is_bound_to_member(self.spec) => {
                 format!("To spread them, run {command}. That changes the endpoint of {name}.")
             }
@@ -298,7 +302,11 @@ impl App<'_> {
 
     /// Reports workloads that are renamed, copied, stopped, missing or unreachable.
     fn workload_problems(&self) -> Vec<Finding> {
-        let disputes = self.seen.disputes.iter().map(|dispute| dispute.issue());
+        let disputes = self
+            .observation
+            .disputes
+            .iter()
+            .map(|dispute| dispute.issue());
         let mut found: Vec<Finding> = disputes
             .map(|issue| {
                 Finding::new(
@@ -311,7 +319,7 @@ impl App<'_> {
             })
             .collect();
         let stopped = self
-            .seen
+            .observation
             .workloads
             .iter()
             .filter(|one| one.status == Status::Stopped && one.ever_started);
@@ -319,8 +327,8 @@ impl App<'_> {
         found.extend(self.isolation_problem());
         for (place, slot) in slot::all(&Inputs::new(
             self.spec,
-            self.seen,
-            &self.record.work,
+            self.observation,
+            &self.record.rollout_record,
             self.view.now,
         )) {
             match slot {
@@ -337,7 +345,7 @@ impl App<'_> {
                     recovery::advice(self.view, self.name, lost),
                 )),
                 Slot::Missing | Slot::Failed { serving: None, .. }
-                    if self.seen.disputes.is_empty()
+                    if self.observation.disputes.is_empty()
                         && self.record.progress() == Progress::Done =>
                 {
                     found.push(Finding::new(
@@ -392,18 +400,18 @@ impl App<'_> {
     }
 
     fn stopped_problem(&self, workload: &Workload) -> Option<Finding> {
-        let (name, work) = (&workload.name, &self.record.work);
-        let stop = work.stop_of(workload);
-        let has_missed_autostart = self.seen.missed_autostart.contains(name);
+        let (name, rollout_record) = (&workload.name, &self.record.rollout_record);
+        let stop = rollout_record.stop_of(workload);
+        let has_missed_autostart = self.observation.missed_autostart.contains(name);
         let what = match stop.map(|stop| &stop.by) {
-            _ if work.is_pending_delete(workload) => return None,
+            _ if rollout_record.is_pending_delete(workload) => return None,
             Some(StopCause::Rollout) => return None,
             Some(StopCause::Person(person)) => format!("Workload {name} was stopped by {person}"),
             _ if let Some(waiting) = self.share_problem(workload) => return Some(waiting),
             // Incus notes a start before it lists the instance as running. The report has the unfinished rollout.
             None if has_missed_autostart
                 && self.view.fleet.is_changing(self.name)
-                && !work.serves(workload) =>
+                && !rollout_record.serves(workload) =>
             {
                 return None;
             }
@@ -462,15 +470,25 @@ impl App<'_> {
 
     /// Reports the app's phase if the app is not serving or still needs rollout steps.
     fn phase_problem(&self) -> Option<Finding> {
-        let (work, now) = (&self.record.current_work(), self.view.now);
-        let phase = phase::of(&Inputs::new(self.spec, self.seen, work, now));
+        let (rollout_record, now) = (&self.record.current_record(), self.view.now);
+        let phase = phase::of(&Inputs::new(
+            self.spec,
+            self.observation,
+            rollout_record,
+            now,
+        ));
         let what = format!(
             "App {} is not as declared yet (phase: {})",
             self.name,
             phase.as_str()
         );
         (!matches!(phase, Phase::Serving | Phase::Stopped)
-            || phase::has_work(&Inputs::new(self.spec, self.seen, work, now)))
+            || phase::has_work(&Inputs::new(
+                self.spec,
+                self.observation,
+                rollout_record,
+                now,
+            )))
         .then(|| Finding::new(what, self.help("The agent is working on it.")))
     }
 }

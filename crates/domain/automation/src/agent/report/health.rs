@@ -9,9 +9,9 @@ use domain_spec::value::moment::Moment;
 use domain_workloads::service::bridge;
 
 /// Returns one problem for each failing workload. `is_repaired` says whether an agent acts on the app.
-pub fn problems(spec: &AppSpec, seen: &Observation, is_repaired: bool) -> Vec<Finding> {
+pub fn problems(spec: &AppSpec, observation: &Observation, is_repaired: bool) -> Vec<Finding> {
     let problem = |workload: &Workload| {
-        let (subject, condition) = seen.health.failure(&workload.name)?;
+        let (subject, condition) = observation.health.failure(&workload.name)?;
         let (app, name, at) = (&spec.name, &workload.name, workload.name_and_member());
         let (kind, logs) = (
             kind(&spec.health.check),
@@ -45,13 +45,17 @@ pub fn problems(spec: &AppSpec, seen: &Observation, is_repaired: bool) -> Vec<Fi
             ..Finding::new(summary, help).since(condition.since)
         })
     };
-    seen.workloads.iter().filter_map(problem).collect()
+    observation.workloads.iter().filter_map(problem).collect()
 }
 
 /// Returns the notes about recent restarts, and one note if an agent can't check a workload.
-pub(super) fn notes(seen: &Observation, work: &RolloutRecord, now: Moment) -> Vec<Finding> {
-    let restarted = seen.workloads.iter().filter_map(|workload| {
-        let restarts = work.recent_restarts(workload, now)?;
+pub(super) fn notes(
+    observation: &Observation,
+    rollout_record: &RolloutRecord,
+    now: Moment,
+) -> Vec<Finding> {
+    let restarted = observation.workloads.iter().filter_map(|workload| {
+        let restarts = rollout_record.recent_restarts(workload, now)?;
         let times = match restarts.count {
             1 => "once".to_owned(),
             count => format!("{count} times"),
@@ -65,7 +69,11 @@ pub(super) fn notes(seen: &Observation, work: &RolloutRecord, now: Moment) -> Ve
                 .since(restarts.at),
         )
     });
-    let mut conditions = seen.health.checks.iter().chain(&seen.health.endpoints);
+    let mut conditions = observation
+        .health
+        .checks
+        .iter()
+        .chain(&observation.health.endpoints);
     let unknown = conditions.find(|(_, one)| one.verdict == Verdict::Unknown).map(|(name, condition)| Finding {
         reason: Some(condition.reason.clone()),
         ..Finding::new(

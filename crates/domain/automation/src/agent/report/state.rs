@@ -83,7 +83,7 @@ pub(super) fn unknown_members<'a>(
         .apps
         .get(app)
         .into_iter()
-        .flat_map(|seen| &seen.workloads);
+        .flat_map(|observation| &observation.workloads);
     workloads
         .filter(|one| !one.status.is_reachable())
         .filter_map(|one| one.member.as_deref())

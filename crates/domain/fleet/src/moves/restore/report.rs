@@ -41,9 +41,14 @@ impl MoveRecord {
         lines.extend(inconsistency_warning(point, site));
         lines.extend(site.fleet.stopped_notice(unit));
         lines.extend(interruption::of_stop(&site.fleet, &unit.apps(&site.fleet)));
-        for (app, seen) in &site.apps {
+        for (app, observation) in &site.apps {
             let is_replaced = |one: &Workload| self.place.iter().all(|place| *place == one.place);
-            lines.extend(root_disk::warnings(&site.fleet, app, seen, is_replaced));
+            lines.extend(root_disk::warnings(
+                &site.fleet,
+                app,
+                observation,
+                is_replaced,
+            ));
         }
         if self.copy.from != self.copy.to {
             lines.push(format!("It then runs on {}.", self.copy.to));

@@ -44,28 +44,28 @@ pub fn migrates(spec: &AppSpec, workload: &Workload) -> bool {
 
 impl AppRecord {
     /// Returns the rollout record from which a process continues with the highest revision.
-    pub fn current_work(&self) -> RolloutRecord {
-        self.continued(self.work.clone())
+    pub fn current_record(&self) -> RolloutRecord {
+        self.continued(self.rollout_record.clone())
     }
 
     /// Makes `work` a record of the highest revision. Until that revision is rolled out, its relocations apply.
-    pub fn continued(&self, mut work: RolloutRecord) -> RolloutRecord {
-        if self.progress() != Progress::Done || work.revision != self.revision() {
+    pub fn continued(&self, mut rollout_record: RolloutRecord) -> RolloutRecord {
+        if self.progress() != Progress::Done || rollout_record.revision != self.revision() {
             let unfinished = self
                 .resume_info()
                 .filter(|_| self.progress() != Progress::Done);
-            work.relocations = unfinished
+            rollout_record.relocations = unfinished
                 .map(|info| info.relocations.clone())
                 .unwrap_or_default();
         }
-        work.revision = self.revision();
-        work.is_stopped = self.must_stay_off();
+        rollout_record.revision = self.revision();
+        rollout_record.is_stopped = self.must_stay_off();
         let unfinished = self
             .resume_info()
             .filter(|_| self.progress() != Progress::Done);
-        work.restart_requests = unfinished
+        rollout_record.restart_requests = unfinished
             .map(|info| info.restart_requests.clone())
             .unwrap_or_default();
-        work
+        rollout_record
     }
 }

@@ -243,11 +243,11 @@ fn a_late_rollout_record_of_a_destroyed_app_is_ignored() {
     // app is at revision 5, so a rollout record that names revision 8 is left over from a destroyed app.
     for (lower, higher, counts) in [(5, 2, 5), (4, 2, 4), (2, 5, 5), (3, 4, 4), (8, 1, 1)] {
         let record = |revision| {
-            let work = RolloutRecord {
+            let rollout_record = RolloutRecord {
                 revision,
                 ..RolloutRecord::default()
             };
-            encode(&work).expect("keys")
+            encode(&rollout_record).expect("keys")
         };
         let read = fleet(
             "homelab",
@@ -258,6 +258,9 @@ fn a_late_rollout_record_of_a_destroyed_app_is_ignored() {
             ],
         );
         let web = read.app("web");
-        assert_eq!((web.work.revision, web.work_revision), (counts, 9));
+        assert_eq!(
+            (web.rollout_record.revision, web.record_number),
+            (counts, 9)
+        );
     }
 }

@@ -36,18 +36,18 @@ impl Crash {
     /// Returns `None` unless the workload is stopped, and neither a person, a rollout nor a reboot is known to have done that.
     pub fn of(
         workload: &Workload,
-        seen: &Observation,
-        work: &RolloutRecord,
+        observation: &Observation,
+        rollout_record: &RolloutRecord,
         exit: Option<ExitCode>,
         now: Moment,
     ) -> Option<Self> {
-        let stop = work.stop_of(workload);
+        let stop = rollout_record.stop_of(workload);
         // Without an agent, only the code tells `incus stop` from a crash. SIGTERM gives 143.
         let is_orderly = exit.is_some_and(|exit| matches!(exit.code, 0 | 143));
         let has_crashed = workload.status == Status::Stopped
             && workload.ever_started
-            && !work.is_pending_delete(workload)
-            && !seen.missed_autostart.contains(&workload.name)
+            && !rollout_record.is_pending_delete(workload)
+            && !observation.missed_autostart.contains(&workload.name)
             && stop.map_or(!is_orderly, |stop| stop.by == StopCause::Itself);
         has_crashed.then(|| Self {
             workload: workload.name.clone(),
@@ -66,18 +66,18 @@ impl CrashRecord {
     }
 
     /// Records a crash once, however often its restart is tried.
-    pub fn add(&mut self, crash: Crash, seen: &Observation) {
+    pub fn add(&mut self, crash: Crash, observation: &Observation) {
         if self.last.as_ref().is_none_or(|last| {
             (&last.workload, &last.started_at) != (&crash.workload, &crash.started_at)
         }) {
-            self.count_restart(&crash.workload, seen);
+            self.count_restart(&crash.workload, observation);
             self.last = Some(crash);
         }
     }
 
-    pub fn count_restart(&mut self, workload: &str, seen: &Observation) {
+    pub fn count_restart(&mut self, workload: &str, observation: &Observation) {
         self.restarts
-            .retain(|name, _| seen.workload(name).is_some());
+            .retain(|name, _| observation.workload(name).is_some());
         *self.restarts.entry(workload.to_owned()).or_default() += 1;
     }
 }

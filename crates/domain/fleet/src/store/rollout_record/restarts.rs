@@ -49,12 +49,12 @@ impl RolloutRecord {
     }
 
     /// Records the decision to restart a workload, and forgets the restarts of deleted workloads.
-    pub fn record_restart(&mut self, workload: &Workload, seen: &Observation, now: Moment) {
+    pub fn record_restart(&mut self, workload: &Workload, observation: &Observation, now: Moment) {
         let before = self
             .recent_restarts(workload, now)
             .map_or(0, |restarts| restarts.count);
         self.restarts
-            .retain(|name, _| seen.workload(name).is_some());
+            .retain(|name, _| observation.workload(name).is_some());
         let restarts = Restarts {
             count: before.saturating_add(1),
             at: now,

@@ -154,7 +154,7 @@ fn only_a_new_generation_changes_the_model_and_the_plan_says_so() {
     let failed =
         changed(|spec| (spec.secrets, spec.image.process_model) = (Some(9), ProcessModel::Docker));
     let container = Container::of(&config([("oci.entrypoint", "redis")]), "").expect("a container");
-    let seen = Observation {
+    let observation = Observation {
         workloads: vec![Workload {
             spec: old.hash(),
             ..Workload::running("db-g0", Place::FIRST, None)
@@ -179,7 +179,10 @@ fn only_a_new_generation_changes_the_model_and_the_plan_says_so() {
         ),
     ] {
         let model = ProcessModel::after(&spec, [&old, &failed]);
-        let warnings = format!("{:?}", process::of_workloads(&spec, Some(&old), &seen));
+        let warnings = format!(
+            "{:?}",
+            process::of_workloads(&spec, Some(&old), &observation)
+        );
         assert_eq!(
             [
                 model == ProcessModel::Docker,

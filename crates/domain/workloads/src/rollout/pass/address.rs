@@ -19,14 +19,14 @@ impl Pass<'_> {
     pub(super) fn keep_addresses(&self, pins: &mut AddressAllocator<'_>, decision: &mut Decision) {
         let workloads = self.observation.workloads.iter();
         let mut staying: Vec<&Workload> = workloads
-            .filter(|one| !decision.work.is_pending_delete(one))
+            .filter(|one| !decision.rollout_record.is_pending_delete(one))
             .collect();
         // The last workload of a replica sets its recorded address. Sort by generation, with running workloads last.
         staying.sort_by_key(|one| (one.status == Status::Running, one.generation));
         for workload in staying {
             if let Some(address) = pins.address_of(workload) {
                 let slot = decision
-                    .work
+                    .rollout_record
                     .slots
                     .entry(workload.place.clone())
                     .or_default();
@@ -43,7 +43,7 @@ impl Pass<'_> {
                 continue;
             };
             let (place, name) = (place.clone(), name.clone());
-            let Some(slot) = decision.work.slots.get_mut(&place) else {
+            let Some(slot) = decision.rollout_record.slots.get_mut(&place) else {
                 continue;
             };
             if let Step::Create { member, nic, .. }

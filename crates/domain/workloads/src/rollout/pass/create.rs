@@ -55,7 +55,11 @@ impl Pass<'_> {
         steps.extend(self.detach_steps(place, None));
         steps.push(step);
         let mut decision = self.with_steps(steps);
-        let slot = decision.work.slots.entry(place.clone()).or_default();
+        let slot = decision
+            .rollout_record
+            .slots
+            .entry(place.clone())
+            .or_default();
         slot.generation = generation;
         slot.workloads
             .retain(|stored| stored.generation != generation);
@@ -92,21 +96,22 @@ impl Pass<'_> {
 
     /// Returns the steps that keep an exclusive app's stopped workloads, except `keeps`, off after a power cut.
     pub(super) fn autostart_steps(&self, place: &Place, keeps: Option<&str>) -> Vec<Step> {
-        let seen = self.observation;
+        let observation = self.observation;
         let would_start = |one: &&Workload| {
             self.is_exclusive()
                 && one.place == *place
                 && Some(one.name.as_str()) != keeps
                 && slot::is_down(one)
-                && (seen.missed_autostart.contains(&one.name)
-                    || seen.always_autostart.contains(&one.name))
+                && (observation.missed_autostart.contains(&one.name)
+                    || observation.always_autostart.contains(&one.name))
         };
         let step = |one: &Workload| Step::DisableAutostart {
             place: place.clone(),
             generation: one.generation,
             name: one.name.clone(),
         };
-        seen.workloads
+        observation
+            .workloads
             .iter()
             .filter(would_start)
             .map(step)
@@ -170,7 +175,7 @@ impl Pass<'_> {
         let has_service = self.spec.service.is_some();
         let has_log = before.is_some_and(|one| self.observation.kept_logs.contains_key(&one.name));
         let stays = has_service || has_log || self.is_exclusive();
-        let slot = self.work.slots.get(place).filter(|_| has_service);
+        let slot = self.rollout_record.slots.get(place).filter(|_| has_service);
         let recorded =
             slot.and_then(|slot| slot.workloads.iter().rfind(|stored| !stored.pending_delete));
         let member = before.and_then(|workload| workload.member.clone());
@@ -178,7 +183,9 @@ impl Pass<'_> {
         let is_bound = before.is_some()
             && (self.is_exclusive() || has_service && self.spec.address().is_none());
         let should_leave = |member: &String| {
-            self.work.failed_creates(place, &self.spec_hash, member) > 0
+            self.rollout_record
+                .failed_creates(place, &self.spec_hash, member)
+                > 0
                 || before.is_some_and(|before| placement::emptier_member(self, before).is_some())
         };
         let may_stay = |member: &String| {
@@ -291,7 +298,7 @@ impl Pass<'_> {
     /// Incus may still execute that create request minutes later. The retry therefore uses the same instance name, so
     /// that Incus refuses the late request as a duplicate.
     pub(super) fn unconfirmed_create(&self, place: &Place) -> Option<&WorkloadRecord> {
-        let slot = self.work.slots.get(place)?;
+        let slot = self.rollout_record.slots.get(place)?;
         let mut stored = slot.workloads.iter();
         let last = stored.find(|stored| stored.generation == slot.generation)?;
         let was_listed =
@@ -305,7 +312,11 @@ impl Pass<'_> {
     /// Returns the highest recorded or observed generation at this place, plus one. Instance names on unreachable
     /// members count too (`web-g3` gives 3), because the rollout record may have been lost.
     fn next_generation(&self, place: &Place) -> u64 {
-        let recorded = self.work.slots.get(place).map(|slot| slot.generation);
+        let recorded = self
+            .rollout_record
+            .slots
+            .get(place)
+            .map(|slot| slot.generation);
         let workloads = self.observation.workloads.iter();
         let here = workloads.filter(|workload| workload.place == *place);
         let seen = here.map(|workload| workload.generation).max();

@@ -36,7 +36,7 @@ impl Pass<'_> {
         }
         let mut decision = self.start(candidate, false);
         decision
-            .work
+            .rollout_record
             .begin_trial(candidate, self.trial_start(candidate));
         if candidate.healthy_since.is_some() {
             let (name, description) = (candidate.name.clone(), candidate.description.clone());

@@ -43,11 +43,11 @@ impl<'a> Pass<'a> {
             .filter(|one| self.memory.steps.start_error(&one.name).is_some());
         for workload in refused {
             decision
-                .work
+                .rollout_record
                 .record_failed_create(&workload.name, &self.spec_hash);
         }
         for workload in kept {
-            decision.work.record_workload(workload);
+            decision.rollout_record.record_workload(workload);
         }
         for (candidate, why) in failed {
             let record = self.failure_record(
@@ -56,7 +56,7 @@ impl<'a> Pass<'a> {
                 &candidate.name,
                 &self.describe(why, candidate),
             );
-            decision.work.record_failure(record);
+            decision.rollout_record.record_failure(record);
         }
         Some(decision)
     }
@@ -67,7 +67,7 @@ impl<'a> Pass<'a> {
         let is_other = |one: &Workload| {
             one.place == workload.place && one.name != workload.name && one.status.is_reachable()
         };
-        self.work.serves(workload) && !others.any(is_other)
+        self.rollout_record.serves(workload) && !others.any(is_other)
     }
 
     /// Records a failed create that left no instance, so that the next pass sees `Slot::Failed` at `place`.
@@ -76,15 +76,15 @@ impl<'a> Pass<'a> {
             return None;
         }
         let errors = &self.memory.steps.create_errors;
-        let mut stored = self.work.slots.get(place)?.workloads.iter().rev();
+        let mut stored = self.rollout_record.slots.get(place)?.workloads.iter().rev();
         let (stored, error) =
             stored.find_map(|stored| Some((stored, errors.get(&stored.name)?)))?;
         let mut decision = self.with_steps(Vec::new());
         decision
-            .work
+            .rollout_record
             .record_failed_create(&stored.name, &self.spec_hash);
         let message = format!("it could not be created: {error}");
-        decision.work.record_failure(self.failure_record(
+        decision.rollout_record.record_failure(self.failure_record(
             place,
             stored.generation,
             &stored.name,
@@ -121,7 +121,7 @@ impl<'a> Pass<'a> {
         let mut others = self.surplus();
         let serving = serving.filter(|workload| slot::is_running(workload));
         let serving = serving.or_else(|| others.find(|workload| slot::is_running(workload)));
-        let app_failure = self.work.failure.as_ref();
+        let app_failure = self.rollout_record.failure.as_ref();
         let failure = app_failure
             .filter(|recorded| recorded.place == failure.place)
             .unwrap_or(failure);
@@ -181,7 +181,7 @@ impl<'a> Pass<'a> {
         FailureRecord {
             place: place.clone(),
             generation,
-            revision: self.work.revision,
+            revision: self.rollout_record.revision,
             candidate: candidate.to_owned(),
             image: self.spec.image.reference.as_str().to_owned(),
             error: truncate_error(error),

@@ -44,9 +44,9 @@ impl<'a> Pass<'a> {
     pub(super) fn fail_if_not_relocated(&self) -> Option<Decision> {
         let member = self.spec.member().filter(|_| !self.only_repairs())?;
         let has_stayed = |one: &Workload| {
-            self.work.relocations.contains_key(&one.name)
+            self.rollout_record.relocations.contains_key(&one.name)
                 && one.member.as_deref() != Some(member)
-                && !self.work.is_pending_delete(one)
+                && !self.rollout_record.is_pending_delete(one)
         };
         (!self.is_open(member) && self.observation.workloads.iter().any(has_stayed)).then(|| {
             Decision {

@@ -39,7 +39,7 @@ impl<'a> Pass<'a> {
 
     /// Adds the workload that `steps` will create to `seen`, so that placement counts it when choosing the next member.
     /// If `steps` only create a volume, assumes a workload on that volume's member.
-    fn assume_created(&self, seen: &mut Observation, place: &Place, steps: &[Step]) {
+    fn assume_created(&self, observation: &mut Observation, place: &Place, steps: &[Step]) {
         let chosen = steps.iter().find_map(|step| match step {
             Step::Create {
                 generation,
@@ -54,13 +54,13 @@ impl<'a> Pass<'a> {
             return;
         };
         if let Some(member) = member {
-            *seen.load.entry(member.clone()).or_default() += 1;
+            *observation.load.entry(member.clone()).or_default() += 1;
             if is_exclusive(self.spec) {
-                seen.occupied.insert(member.clone());
+                observation.occupied.insert(member.clone());
             }
         }
         let member = member.clone();
         let workload = new_workload(self.spec, place, generation, name, member);
-        seen.workloads.push(workload);
+        observation.workloads.push(workload);
     }
 }

@@ -43,18 +43,20 @@ impl<'a> Pass<'a> {
         if decisions.is_empty() {
             return None;
         }
-        let mut work = self.synced_record();
+        let mut rollout_record = self.synced_record();
         let mut steps = Vec::new();
         for (place, mut act) in decisions {
-            if let Some(failure) = act.work.failed_at(place) {
-                work.record_failure(failure.clone());
+            if let Some(failure) = act.rollout_record.failed_at(place) {
+                rollout_record.record_failure(failure.clone());
             }
-            work.slots.extend(act.work.slots.remove_entry(place));
+            rollout_record
+                .slots
+                .extend(act.rollout_record.slots.remove_entry(place));
             steps.append(&mut act.steps);
         }
-        work.decided = steps.iter().map(ToString::to_string).collect();
+        rollout_record.decided = steps.iter().map(ToString::to_string).collect();
         Some(Decision {
-            work,
+            rollout_record,
             steps,
             next: Next::Again,
         })

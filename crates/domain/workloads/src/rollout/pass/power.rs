@@ -23,22 +23,24 @@ impl<'a> Pass<'a> {
             .or_else(|| self.wait())
             .unwrap_or_else(|| {
                 let mut decision = self.converged();
-                decision.work.adopt_stops(self.observation, self.now);
+                decision
+                    .rollout_record
+                    .adopt_stops(self.observation, self.now);
                 decision
             })
     }
 
     /// Stops an exclusive workload, which the next pass starts and checks. A stateless one counts as outdated instead.
     pub(super) fn restart_in_place(&self, place: &Place, slot: &Slot<'a>) -> Option<Decision> {
-        if *slot != Slot::Converged || self.work.restart_requests.is_empty() || self.only_repairs()
+        if *slot != Slot::Converged
+            || self.rollout_record.restart_requests.is_empty()
+            || self.only_repairs()
         {
             return None;
         }
-        let workload = self
-            .observation
-            .workloads
-            .iter()
-            .find(|one| one.place == *place && is_up(one) && self.work.must_restart(one))?;
+        let workload = self.observation.workloads.iter().find(|one| {
+            one.place == *place && is_up(one) && self.rollout_record.must_restart(one)
+        })?;
         Some(self.stop(workload))
     }
 
@@ -54,7 +56,8 @@ impl<'a> Pass<'a> {
                 .iter()
                 .filter(|one| is_running(one))
         };
-        let workload = running().find(|one| one.name == *name && self.work.must_restart(one))?;
+        let workload =
+            running().find(|one| one.name == *name && self.rollout_record.must_restart(one))?;
         running()
             .any(|other| other.place != workload.place)
             .then_some(&workload.name)

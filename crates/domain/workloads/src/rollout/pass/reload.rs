@@ -38,7 +38,7 @@ impl<'a> Pass<'a> {
             }
             Some(Trial::Failed(why)) => {
                 let mut decision = self.revert(workload, &observed.hashes);
-                decision.work.record_failure(FailureRecord {
+                decision.rollout_record.record_failure(FailureRecord {
                     is_reload: true,
                     ..self.failure_record(place, workload.generation, &workload.name, why)
                 });

@@ -27,7 +27,9 @@ impl<'a> Pass<'a> {
                 }
                 let mut decision = self.with_steps(vec![DiskAction::Revert.of(workload)]);
                 // The failed settings have ended the workload. The agent may start it only if the record says so.
-                decision.work.adopt_stops(self.observation, self.now);
+                decision
+                    .rollout_record
+                    .adopt_stops(self.observation, self.now);
                 return Some(decision);
             }
             Slot::OnTrial {
@@ -76,7 +78,7 @@ impl<'a> Pass<'a> {
                 self.with_steps(Vec::new()),
                 format!("Incus refuses the settings: {reason}"),
             );
-            decision.work.record_failure(FailureRecord {
+            decision.rollout_record.record_failure(FailureRecord {
                 is_edit: true,
                 ..self.failure_record(place, workload.generation, &workload.name, &why)
             });
@@ -99,9 +101,9 @@ impl<'a> Pass<'a> {
             .of(workload),
         ]);
         // A new trial begins. A serving workload stays if it fails.
-        decision.work.record_workload(workload);
+        decision.rollout_record.record_workload(workload);
         decision
-            .work
+            .rollout_record
             .slots
             .entry(place.clone())
             .or_default()

@@ -35,7 +35,7 @@ impl Pass<'_> {
         let router = Router {
             inputs: self,
             service_state,
-            work: &decision.work,
+            rollout_record: &decision.rollout_record,
             leaving: decision
                 .steps
                 .iter()
@@ -59,7 +59,7 @@ impl Pass<'_> {
                 .is_some();
         let mut pins = AddressAllocator::new(service_state, self);
         let workloads = self.observation.workloads.iter();
-        let staying = workloads.filter(|one| !decision.work.is_pending_delete(one));
+        let staying = workloads.filter(|one| !decision.rollout_record.is_pending_delete(one));
         let correction = |one: &Workload| {
             let is_on_trial = candidates.iter().any(|other| other.name == one.name);
             let pin = pins.correction(one, self.spec.service.is_some());
@@ -85,12 +85,12 @@ impl Pass<'_> {
             }
             let failing = &self.observation.health.endpoints;
             decision
-                .work
+                .rollout_record
                 .rewrites
                 .retain(|name, _| failing.contains_key(name));
-            decision.work.rewrites.extend(rewrites);
+            decision.rollout_record.rewrites.extend(rewrites);
             let step = Step::Forward { routes };
-            decision.work.decided.push(step.to_string());
+            decision.rollout_record.decided.push(step.to_string());
             decision.steps.push(step);
         }
         if self.is_exclusive() {
@@ -103,7 +103,7 @@ impl Pass<'_> {
             }
         }
         self.forward_early(service_state, &mut decision);
-        decision.work.has_forwards = has_forwards;
+        decision.rollout_record.has_forwards = has_forwards;
         if decision.next == Next::Converged {
             decision.next = if service_state.awaits_lease {
                 Next::Wait(POLL_INTERVAL)
@@ -119,7 +119,7 @@ impl Pass<'_> {
         let router = Router {
             inputs: self,
             service_state,
-            work: &decision.work,
+            rollout_record: &decision.rollout_record,
             leaving: BTreeSet::new(),
         };
         let Some(route) = decision.steps.iter().find_map(|step| router.arrival(step)) else {
@@ -131,7 +131,7 @@ impl Pass<'_> {
         let step = Step::Forward {
             routes: vec![route],
         };
-        decision.work.decided.push(step.to_string());
+        decision.rollout_record.decided.push(step.to_string());
         decision.steps.push(step);
     }
 
@@ -167,7 +167,7 @@ impl Pass<'_> {
             }
             _ => true,
         });
-        if decision.steps.is_empty() && decision.work == *self.work {
+        if decision.steps.is_empty() && decision.rollout_record == *self.rollout_record {
             decision.next = Next::Wait(POLL_INTERVAL);
         }
     }
@@ -181,7 +181,9 @@ impl Pass<'_> {
                 trial: Trial::Passed,
             } if !self.is_edited(candidate) => None,
             Slot::OnTrial { candidate, .. } => Some(*candidate),
-            Slot::Unclaimed(workload) if self.work.is_on_trial(workload) => Some(*workload),
+            Slot::Unclaimed(workload) if self.rollout_record.is_on_trial(workload) => {
+                Some(*workload)
+            }
             // A reload stays on trial until its files are kept. Without its check proxy, it would fail the next check.
             Slot::Reloading {
                 workload,

@@ -33,7 +33,7 @@ impl Pass<'_> {
         });
         will_start.then(|| {
             let mut decision = self.stop(running);
-            let slot = decision.work.slots.entry(running.place.clone());
+            let slot = decision.rollout_record.slots.entry(running.place.clone());
             let serving = &mut slot.or_default().serving;
             serving.get_or_insert(running.generation);
             decision
@@ -58,8 +58,9 @@ impl Pass<'_> {
                 !slot::is_down(other) && (shares_member || other.place == one.place)
             })
         };
-        let can_restart =
-            |one: &&Workload| self.work.serves(one) && self.can_start(one) && is_free(one);
+        let can_restart = |one: &&Workload| {
+            self.rollout_record.serves(one) && self.can_start(one) && is_free(one)
+        };
         let stopped = self.surplus().find(can_restart)?;
         Some(self.start(stopped, stopped.healthy_since.is_some()))
     }

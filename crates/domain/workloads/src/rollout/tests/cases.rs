@@ -21,9 +21,14 @@ fn seen(declared: &AppSpec, generation: u64, keys: &[(&str, &str)]) -> ListedIns
 }
 
 fn decide_on_instances(declared: &AppSpec, seen: &[ListedInstance]) -> String {
-    let work = RolloutRecord::default();
-    let observation = observation::of_app("web", seen, &[], &work);
-    summarize(&decide(&Inputs::new(declared, &observation, &work, NOW)))
+    let rollout_record = RolloutRecord::default();
+    let observation = observation::of_app("web", seen, &[], &rollout_record);
+    summarize(&decide(&Inputs::new(
+        declared,
+        &observation,
+        &rollout_record,
+        NOW,
+    )))
 }
 
 /// A step that sets or clears the health stamp must resend the instance's description, or Incus would erase it.
@@ -39,12 +44,13 @@ fn a_health_stamp_keeps_the_description() {
             description: "ours".to_owned(),
             ..seen(&spec, 0, &[])
         };
-        let work = RolloutRecord::default();
-        let observation = observation::of_app("web", &[one], &[], &work);
+        let rollout_record = RolloutRecord::default();
+        let observation = observation::of_app("web", &[one], &[], &rollout_record);
         let mut memory = Memory::default();
         memory.health.probes.insert("web-g0".to_owned(), probe);
         let steps =
-            decide(&Inputs::new(&spec, &observation, &work, NOW).with_memory(&memory)).steps;
+            decide(&Inputs::new(&spec, &observation, &rollout_record, NOW).with_memory(&memory))
+                .steps;
         let [Step::StampHealthy { description, .. } | Step::ClearHealthy { description, .. }] =
             steps.as_slice()
         else {
@@ -165,19 +171,19 @@ fn a_failed_rollout_is_a_failure_until_another_one_succeeds() {
         "replica 0: remove failed generation 1; again"
     );
     let mut after = fixture("0 g0 v1 running healthy");
-    after.work = failed.work;
+    after.rollout_record = failed.rollout_record;
     for (declared, word) in [("v2 x1", "reverted"), ("v1 x1", "serving")] {
         let phase = phase::of(&after.inputs(&spec(declared)));
         assert_eq!(phase.as_str(), word);
     }
     assert_eq!(outcome("v2 x1", &after), "failed, web-0-g0 serves");
     // The next apply of the same spec retries with the next generation.
-    after.work.revision += 1;
+    after.rollout_record.revision += 1;
     assert_eq!(
         outcome("v2 x1", &after),
         "replica 0: create generation 2; again"
     );
-    assert!(decide_on("v1 x1", &after).work.failure.is_none());
+    assert!(decide_on("v1 x1", &after).rollout_record.failure.is_none());
 }
 
 /// A rollout waits for evacuations, restores and moves. A step could break them, or reach the wrong member.
@@ -238,8 +244,8 @@ fn a_member_that_is_silent_for_a_moment_is_waited_for() {
         let member = Member::with_status;
         let members = [member("m1", status), member("m2", MemberStatus::Online)];
         let seen = [silent.clone()];
-        let observation = observation::of_app("web", &seen, &members, &made.work);
-        let decision = decide(&Inputs::new(&spec, &observation, &made.work, NOW));
+        let observation = observation::of_app("web", &seen, &members, &made.rollout_record);
+        let decision = decide(&Inputs::new(&spec, &observation, &made.rollout_record, NOW));
         assert_eq!(summarize(&decision), expected, "{status:?}");
     }
 }
@@ -287,10 +293,15 @@ fn a_trial_fails_at_its_deadline() {
         let (mut now, mut failed) = (NOW, false);
         for _ in 0..10_000 {
             let decision = decide(
-                &Inputs::new(&spec("v1 x1"), &there.observation, &there.work, now)
-                    .with_memory(&there.memory),
+                &Inputs::new(
+                    &spec("v1 x1"),
+                    &there.observation,
+                    &there.rollout_record,
+                    now,
+                )
+                .with_memory(&there.memory),
             );
-            there.work = decision.work;
+            there.rollout_record = decision.rollout_record;
             match decision.next {
                 Next::Wait(time) => now = now.plus(time),
                 Next::Again => there.observation.workloads.clear(),

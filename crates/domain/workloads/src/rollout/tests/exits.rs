@@ -31,22 +31,25 @@ fn exited(state: &str) -> Fixture {
 #[test]
 fn a_first_generation_starts_again_with_growing_pauses_and_keeps_its_deadline() {
     let mut there = exited("0 g1 v2 stopped, trial 0 g1 5s");
-    let began = |work: &RolloutRecord| work.trial_since(&Place::FIRST, 1);
+    let began = |rollout_record: &RolloutRecord| rollout_record.trial_since(&Place::FIRST, 1);
     let mut decision = decide_on("v2 x1", &there);
     assert!(matches!(decision.steps[..], [Step::Start { .. }]));
-    assert_eq!(began(&decision.work), began(&there.work));
+    assert_eq!(
+        began(&decision.rollout_record),
+        began(&there.rollout_record)
+    );
     let author = Author {
         name: "me".to_owned(),
         at: NOW,
     };
     record_decision(
-        &mut decision.work,
+        &mut decision.rollout_record,
         &there.inputs(&spec("v2 x1")),
         &decision.steps,
         &author,
     );
     assert_eq!(
-        decision.work.events[0].reason.as_deref(),
+        decision.rollout_record.events[0].reason.as_deref(),
         Some("it had ended during its trial with exit code 78")
     );
 
@@ -61,7 +64,7 @@ fn an_exit_fails_with_its_code_in_an_upgrade_and_after_the_last_restart() {
         "0 g0 v1 running healthy, 0 g1 v2 stopped kept, trial 0 g1 5s",
         "0 g1 v2 stopped kept, trial 0 g1 2m",
     ] {
-        let failure = decide_on("v2 x1", &exited(state)).work.failure;
+        let failure = decide_on("v2 x1", &exited(state)).rollout_record.failure;
         assert_eq!(
             failure.expect(state).error,
             "it ended by itself with exit code 78; its last output:\nkept"
@@ -80,7 +83,7 @@ fn a_missing_program_fails_at_once_and_is_named() {
         .outputs
         .insert("web-0-g1".to_owned(), log.to_owned());
     let error = decide_on("v2 x1", &there)
-        .work
+        .rollout_record
         .failure
         .expect("a failure")
         .error;
@@ -142,7 +145,10 @@ fn the_exit_code_of_an_earlier_run_does_not_hide_a_refused_start() {
     for _ in 0..3 {
         fail_start(&mut there, &started_at);
     }
-    let failure = decide_on("v2 x1", &there).work.failure.expect("a failure");
+    let failure = decide_on("v2 x1", &there)
+        .rollout_record
+        .failure
+        .expect("a failure");
     assert!(
         failure
             .error

@@ -117,7 +117,7 @@ fn a_forward_that_does_not_work_is_written_again_once() {
     );
     let spec = spec_with_service("v1 x1", "80");
     assert_eq!(steps(&spec, &there), "m2 to web-0-g0:80");
-    there.work = decide(&there.inputs(&spec)).work;
+    there.rollout_record = decide(&there.inputs(&spec)).rollout_record;
     assert_eq!(steps(&spec, &there), "");
 }
 

@@ -31,7 +31,7 @@ fn the_next_create_takes_the_name_of_one_that_was_cut_off() {
         let decision = decide_on(declared, &there);
         let expected = format!("replica 0: {expected}; again");
         assert_eq!(summarize(&decision), expected, "{declared} | {state}");
-        let made = &decision.work.slots[&Place::FIRST].workloads;
+        let made = &decision.rollout_record.slots[&Place::FIRST].workloads;
         let names: BTreeSet<&String> = made.iter().map(|made| &made.name).collect();
         assert_eq!(names.len(), made.len(), "a workload is recorded twice");
     }
@@ -57,7 +57,12 @@ fn an_unfinished_create_stays_on_record_until_it_is_seen() {
         summarize(&decision),
         "web-0-g0: not healthy; replica 0: start generation 0; again"
     );
-    assert!(decision.work.workload_record(&Place::FIRST, 1).is_some());
+    assert!(
+        decision
+            .rollout_record
+            .workload_record(&Place::FIRST, 1)
+            .is_some()
+    );
 }
 
 /// Only one workload has the volumes attached. If Incus starts another workload late, that workload can't reach them.

@@ -104,7 +104,7 @@ fn all_machines_that_failed_are_named() {
         "m1 online, m2 online",
         "@m1 g0 v1 stopped kept, @m2 g0 v1 never refused kept",
     );
-    let failure = decide_on("v1 xper-node", &there).work.failure;
+    let failure = decide_on("v1 xper-node", &there).rollout_record.failure;
     let failure = failure.expect("both failed");
     assert_eq!(failure.place, Place::Machine("m1".to_owned()));
     assert_eq!(
@@ -208,7 +208,7 @@ fn workloads_are_made_on_their_machines_and_recorded_together() {
         .collect();
     assert_eq!(made, [("web-m1-g3", Some("m1")), ("web-m2-g0", Some("m2"))]);
     let recorded = |machine: &str| {
-        let slot = &decision.work.slots[&Place::Machine(machine.to_owned())];
+        let slot = &decision.rollout_record.slots[&Place::Machine(machine.to_owned())];
         let names = slot.workloads.iter().map(|made| made.name.as_str());
         (slot.generation, names.collect::<Vec<_>>())
     };
@@ -220,7 +220,7 @@ fn workloads_are_made_on_their_machines_and_recorded_together() {
         "a removed member keeps its generation in case it rejoins"
     );
     let told: Vec<String> = decision.steps.iter().map(ToString::to_string).collect();
-    assert_eq!(decision.work.decided, told);
+    assert_eq!(decision.rollout_record.decided, told);
 }
 
 /// The plan of an existing app names its machines, and omits those that are not online.

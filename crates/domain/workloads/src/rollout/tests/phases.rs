@@ -31,7 +31,7 @@ fn phases_tell_where_a_rollout_is() {
         ";
     for row @ [declared, state, failed, expected] in rows(table) {
         let mut there = fixture(state);
-        there.work.failure = (!failed.is_empty()).then(|| earlier_failure(failed));
+        there.rollout_record.failure = (!failed.is_empty()).then(|| earlier_failure(failed));
         let phase = phase::of(&there.inputs(&spec(declared)));
         assert_eq!(phase.as_str(), expected, "{row:?}");
     }

@@ -118,8 +118,11 @@ fn each_stack_and_each_app_counts_once_towards_the_load_of_its_member() {
 fn choose(observation: &Observation, group: Option<&str>) -> Result<Option<String>, NoMember> {
     let mut spec = spec("v1 x1");
     spec.placement = group.map(domain_spec::app::Placement::in_group);
-    let work = RolloutRecord::default();
-    placement::choose(&Inputs::new(&spec, observation, &work, NOW), &Place::FIRST)
+    let rollout_record = RolloutRecord::default();
+    placement::choose(
+        &Inputs::new(&spec, observation, &rollout_record, NOW),
+        &Place::FIRST,
+    )
 }
 
 /// Placement picks no member on a standalone server. If the image's architecture is unknown, any member qualifies.
@@ -139,7 +142,10 @@ fn without_a_member_nothing_is_created() {
     assert_eq!(outcome("v1 x2", &there), "no member");
     assert_eq!(outcome("v2 x1", &there), "no member");
     let decision = decide_on("v2 x1", &there);
-    assert_eq!(decision.work, there.work, "nothing was decided");
+    assert_eq!(
+        decision.rollout_record, there.rollout_record,
+        "nothing was decided"
+    );
     let Next::NoMember(why) = decision.next else {
         panic!("{:?}", decision.next);
     };
@@ -167,7 +173,7 @@ fn the_member_is_recorded() {
     let mut there = fixture("");
     add_members(&mut there, "m1 online 3, m2 online");
     let made = decide_on("v1 x1", &there)
-        .work
+        .rollout_record
         .workload_record(&Place::FIRST, 0)
         .cloned();
     let made = made.expect("recorded");
@@ -189,7 +195,7 @@ fn a_returning_workload_does_not_displace_its_replacement() {
         summarize(&decision),
         "replica 0: create generation 2; again"
     );
-    assert_eq!(decision.work.slots[&Place::FIRST].serving, None);
+    assert_eq!(decision.rollout_record.slots[&Place::FIRST].serving, None);
     check(
         "
         v2 x1 | 0 g1 v1 running healthy, 0 g2 v1 running healthy, record 0 g2 | replica 0: remove generation 1; again
@@ -234,7 +240,7 @@ fn older_images_run_on_processors_that_have_their_architecture() {
 fn the_next_attempt_avoids_the_member_on_which_a_start_has_failed() {
     let mut there = fixture("0 g0 v1 never refused kept @m1");
     add_members(&mut there, "m1 online 1, m2 online 9");
-    there.work = decide_on("v1 x1", &there).work;
+    there.rollout_record = decide_on("v1 x1", &there).rollout_record;
     there.observation.workloads.clear();
     let chosen = |declared: &str| placement::choose(&there.inputs(&spec(declared)), &Place::FIRST);
     assert_eq!(chosen("v1 x1"), Ok(Some("m2".to_owned())));

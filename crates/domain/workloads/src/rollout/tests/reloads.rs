@@ -163,13 +163,13 @@ fn a_failed_command_a_failed_check_and_a_restart_revert_the_files() {
     for (there, reason) in [(refused, "exit 1"), (sick, "500"), (restarted, "ended")] {
         let decision = decide(&there.inputs(&spec));
         assert_eq!(summarize(&decision), REVERT);
-        let failure = decision.work.failure.as_ref().expect("a failure");
+        let failure = decision.rollout_record.failure.as_ref().expect("a failure");
         assert!(
             failure.is_reload && failure.error.contains(reason),
             "{failure:?}"
         );
         // The next apply must not take the chance to upgrade the image.
-        assert_eq!(decision.work.failed_image(), None);
+        assert_eq!(decision.rollout_record.failed_image(), None);
     }
 }
 

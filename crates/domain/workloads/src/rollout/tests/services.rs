@@ -188,7 +188,7 @@ fn an_old_workload_is_deleted_after_it_has_drained() {
     );
     for _ in 0..2 {
         assert_eq!(steps(&spec, &there), "");
-        there.work = decide(&there.inputs(&spec)).work;
+        there.rollout_record = decide(&there.inputs(&spec)).rollout_record;
     }
     service_state(&mut there)
         .drained

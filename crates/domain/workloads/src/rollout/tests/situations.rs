@@ -124,7 +124,10 @@ fn the_only_serving_workload_is_kept_when_it_fails() {
 #[test]
 fn a_restarted_workload_is_recorded_as_serving() {
     let decision = decide_on("v1 x1", &fixture("0 g0 v1 unfinished healthy"));
-    assert_eq!(decision.work.slots[&Place::FIRST].serving, Some(0));
+    assert_eq!(
+        decision.rollout_record.slots[&Place::FIRST].serving,
+        Some(0)
+    );
 }
 
 /// The start step uploads `files`, in case the create was interrupted, but only if the workload has the current spec.

@@ -46,7 +46,7 @@ fn a_suspend_neither_promotes_nor_fails_a_candidate() {
             "{serving}, 0 g1 v2 running {candidate}, trial 0 g1 1h"
         ));
         assert_eq!(outcome("v2 x1", &there), before, "{candidate}");
-        there.work.restart_trials();
+        there.rollout_record.restart_trials();
         there.memory.health.has_gap = true;
         assert_eq!(outcome("v2 x1", &there), after, "{candidate}");
     }
@@ -70,10 +70,10 @@ fn an_old_stamp_does_not_promote_an_unchecked_candidate() {
     let state = "0 g0 v1 running healthy well, trial 0 g0 1m";
     let passed = decide_on("v1 x1", &fixture(state));
     assert_eq!(summarize(&passed), "converged");
-    assert_eq!(passed.work.slots[&Place::FIRST].serving, Some(0));
+    assert_eq!(passed.rollout_record.slots[&Place::FIRST].serving, Some(0));
     // After a suspend, the candidate must be healthy for the whole `min_healthy_time` again.
     let mut slept = fixture(state);
-    slept.work.restart_trials();
+    slept.rollout_record.restart_trials();
     slept.memory.health.has_gap = true;
     let told = outcome("v1 x1", &slept);
     assert_eq!(told, "web-0-g0: healthy; wait 1s");
@@ -106,13 +106,13 @@ fn a_slow_check_shortens_the_wait_for_the_end_of_a_trial() {
 #[test]
 fn slow_lists_take_nothing_from_the_deadline() {
     let mut there = fixture("0 g0 v1 running well");
-    there.work.restart_trials();
-    there.work.revision += 1;
+    there.rollout_record.restart_trials();
+    there.rollout_record.revision += 1;
     let answered_at = NOW.plus(Duration::from_secs(70));
     there.memory.health.checked_at = Some(answered_at);
-    let work = decide_on("v1 x1", &there).work;
+    let rollout_record = decide_on("v1 x1", &there).rollout_record;
     assert_eq!(
-        work.trial_since(&domain_spec::app::place::Place::FIRST, 0),
+        rollout_record.trial_since(&domain_spec::app::place::Place::FIRST, 0),
         Some(answered_at)
     );
 }
@@ -197,18 +197,26 @@ fn a_trial_without_a_record_is_recorded_at_the_first_look() {
         let decision = decide_on("v1 x1", &before);
         assert_eq!(summarize(&decision), "wait 1s");
         assert_eq!(
-            decision.work.trial_since(&Place::FIRST, 3),
+            decision.rollout_record.trial_since(&Place::FIRST, 3),
             Some(NOW),
             "{state}"
         );
-        assert_eq!(decision.work.slots[&Place::FIRST].generation, 3);
-        assert_eq!(decision.work.slots[&Place::FIRST].workloads.len(), 1);
+        assert_eq!(decision.rollout_record.slots[&Place::FIRST].generation, 3);
+        assert_eq!(
+            decision.rollout_record.slots[&Place::FIRST].workloads.len(),
+            1
+        );
         // The next pass leaves the record unchanged.
         let again = decide(
-            &Inputs::new(&spec("v1 x1"), &before.observation, &decision.work, NOW)
-                .with_memory(&before.memory),
+            &Inputs::new(
+                &spec("v1 x1"),
+                &before.observation,
+                &decision.rollout_record,
+                NOW,
+            )
+            .with_memory(&before.memory),
         );
-        assert_eq!(again.work, decision.work);
+        assert_eq!(again.rollout_record, decision.rollout_record);
     }
 }
 
@@ -220,18 +228,26 @@ fn the_clock_of_a_trial_begins_when_its_start_is_done() {
         let decision = decide_on("v1 x1", &fixture(state));
         assert_eq!(
             decision
-                .work
+                .rollout_record
                 .workload_record(&Place::FIRST, 0)
                 .map(|made| made.trial),
             Some(None)
         );
-        seen.work = decision.work;
+        seen.rollout_record = decision.rollout_record;
     }
     let started = fixture("0 g0 v1 running sick").observation;
     let later = NOW.plus(Duration::from_secs(3600));
-    let decision = decide(&Inputs::new(&spec("v1 x1"), &started, &seen.work, later));
+    let decision = decide(&Inputs::new(
+        &spec("v1 x1"),
+        &started,
+        &seen.rollout_record,
+        later,
+    ));
     assert_eq!(summarize(&decision), "wait 1s");
-    assert_eq!(decision.work.trial_since(&Place::FIRST, 0), Some(later));
+    assert_eq!(
+        decision.rollout_record.trial_since(&Place::FIRST, 0),
+        Some(later)
+    );
 }
 
 /// The failure names the candidate and quotes its output. It is recorded before the candidate is deleted.
@@ -256,7 +272,7 @@ fn a_failure_records_its_reason_and_the_output() {
         ),
     ] {
         let decision = decide_on("v2 x1", &fixture(state));
-        let record = decision.work.failure.expect("it is recorded");
+        let record = decision.rollout_record.failure.expect("it is recorded");
         assert_eq!(record.candidate, "web-0-g1");
         assert_eq!(record.revision, REVISION);
         assert_eq!((record.generation, record.image.as_str()), (1, "v2"));
@@ -268,7 +284,7 @@ fn a_failure_records_its_reason_and_the_output() {
         .steps
         .outputs
         .insert("web-0-g1".to_owned(), " \n".to_owned());
-    let failure = decide_on("v2 x1", &silent).work.failure;
+    let failure = decide_on("v2 x1", &silent).rollout_record.failure;
     let error = failure.expect("it failed").error;
     assert_eq!(
         error,
@@ -285,9 +301,9 @@ fn a_recorded_failure_contains_no_secret() {
         ..Secrets::default()
     };
     let before = fixture("0 g0 v1 running healthy, 0 g1 v2 stopped kept");
-    let decision = decide_on("v2 x1", &before).redact_secrets(&secrets, &before.work);
-    let at_its_place = &decision.work.slots[&Place::FIRST].failed;
-    for record in [&decision.work.failure, at_its_place] {
+    let decision = decide_on("v2 x1", &before).redact_secrets(&secrets, &before.rollout_record);
+    let at_its_place = &decision.rollout_record.slots[&Place::FIRST].failed;
+    for record in [&decision.rollout_record.failure, at_its_place] {
         let record = record.as_ref().expect("it failed");
         let expected = "it ended by itself; its last output:\n(secret)";
         assert_eq!(record.error, expected);
@@ -296,7 +312,9 @@ fn a_recorded_failure_contains_no_secret() {
         shared: [("K".to_owned(), Secret::new("secret"))].into(),
         ..Secrets::default()
     };
-    let again = decision.clone().redact_secrets(&secrets, &decision.work);
+    let again = decision
+        .clone()
+        .redact_secrets(&secrets, &decision.rollout_record);
     assert_eq!(
         again, decision,
         "redacting again would rewrite the record in every pass"
@@ -320,7 +338,7 @@ fn the_output_of_a_start_that_failed_is_incus_own_log() {
 #[test]
 fn the_serving_generation_is_recorded_before_a_stop() {
     let serving = |declared: &str, state: &str| {
-        decide_on(declared, &fixture(state)).work.slots[&Place::FIRST].serving
+        decide_on(declared, &fixture(state)).rollout_record.slots[&Place::FIRST].serving
     };
     assert_eq!(serving("v2 x1", "0 g3 v1 running healthy"), Some(3));
     let passed = "0 g3 v1 running healthy, 0 g4 v2 running healthy well";
@@ -347,10 +365,14 @@ fn every_deletion_is_marked_in_the_record() {
             } => Some((place.clone(), *generation)),
             _ => None,
         });
-        let pending_delete = decision.work.slots.iter().flat_map(|(place, slot)| {
-            let pending_delete = slot.workloads.iter().filter(|made| made.pending_delete);
-            pending_delete.map(|made| (place.clone(), made.generation))
-        });
+        let pending_delete = decision
+            .rollout_record
+            .slots
+            .iter()
+            .flat_map(|(place, slot)| {
+                let pending_delete = slot.workloads.iter().filter(|made| made.pending_delete);
+                pending_delete.map(|made| (place.clone(), made.generation))
+            });
         assert_eq!(
             pending_delete.collect::<Vec<_>>(),
             [deleted.expect("a delete")],
@@ -364,28 +386,30 @@ fn every_deletion_is_marked_in_the_record() {
 fn the_record_is_rebuilt_and_tidied() {
     let seen =
         fixture("0 g3 v1 running healthy, 1 g0 v1 unfinished healthy, trial 0 g2 1h, record 1 g4");
-    let work = decide_on("v1 x2", &seen).work;
+    let rollout_record = decide_on("v1 x2", &seen).rollout_record;
     let made = |place: u32| -> Vec<u64> {
-        let workloads = work.slots[&Place::Ordinal(place)].workloads.iter();
+        let workloads = rollout_record.slots[&Place::Ordinal(place)]
+            .workloads
+            .iter();
         workloads.map(|made| made.generation).collect()
     };
     assert_eq!((made(0), made(1)), (vec![3], vec![0]));
     assert_eq!(
         (
-            work.slots[&Place::FIRST].generation,
-            work.slots[&Place::Ordinal(1)].generation
+            rollout_record.slots[&Place::FIRST].generation,
+            rollout_record.slots[&Place::Ordinal(1)].generation
         ),
         (3, 4)
     );
     assert_eq!(
-        work.decided,
+        rollout_record.decided,
         ["web-1-g0: not healthy", "replica 1: start generation 0"]
     );
 
     let mut healed = fixture("0 g0 v1 running healthy");
-    healed.work.failure = Some(earlier_failure("v2"));
-    assert_eq!(decide_on("v1 x1", &healed).work.failure, None);
-    assert!(decide_on("v2 x1", &healed).work.failure.is_some());
+    healed.rollout_record.failure = Some(earlier_failure("v2"));
+    assert_eq!(decide_on("v1 x1", &healed).rollout_record.failure, None);
+    assert!(decide_on("v2 x1", &healed).rollout_record.failure.is_some());
 }
 
 #[test]

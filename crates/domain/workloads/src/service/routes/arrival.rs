@@ -37,7 +37,7 @@ impl Router<'_> {
             target,
             is_check: false,
         };
-        (is_elsewhere && is_unserved && !self.inputs.work.is_stopped).then(|| Route {
+        (is_elsewhere && is_unserved && !self.inputs.rollout_record.is_stopped).then(|| Route {
             listen,
             rules: service.ports.iter().map(rule).collect(),
             successor: None,

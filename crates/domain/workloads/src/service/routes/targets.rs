@@ -28,8 +28,10 @@ impl Router<'_> {
             .collect();
         let runs = |one: &Workload| one.status == Status::Running;
         let is_proven = |one: &Workload| {
-            let has_passed = one.healthy_since.is_some() && !self.work.is_on_trial(one);
-            runs(one) && !self.work.is_pending_delete(one) && (self.work.serves(one) || has_passed)
+            let has_passed = one.healthy_since.is_some() && !self.rollout_record.is_on_trial(one);
+            runs(one)
+                && !self.rollout_record.is_pending_delete(one)
+                && (self.rollout_record.serves(one) || has_passed)
         };
         let nothing_else_serves = self.inputs.spec.strategy() == Strategy::StopReplace
             || !workloads.iter().any(is_proven);
@@ -47,8 +49,8 @@ impl Router<'_> {
             // and Incus stops such a replica when it moves the replica back.
             let is_current = in_place.contains(&(&one.member, &one.name));
             // A restarted workload takes the traffic from a healthy one only after it has passed its new trial.
-            let is_recovering =
-                self.inputs.work.serves(one) && on_trial.iter().any(|other| other.name == one.name);
+            let is_recovering = self.inputs.rollout_record.serves(one)
+                && on_trial.iter().any(|other| other.name == one.name);
             (
                 is_proven(one) && !is_recovering,
                 is_healthy && !is_failing(one),

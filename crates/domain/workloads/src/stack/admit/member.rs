@@ -57,9 +57,9 @@ pub fn choose_member(
 }
 
 /// Returns the member with the data of the app that has the stack's name, so that this app can join the stack.
-fn home_of_namesake(name: &str, fleet: &Fleet, seen: &Observation) -> Option<String> {
+fn home_of_namesake(name: &str, fleet: &Fleet, observation: &Observation) -> Option<String> {
     let spec = fleet.apps.get(name)?.last_good()?;
-    let workloads = seen.workloads.iter();
+    let workloads = observation.workloads.iter();
     let newest = workloads.max_by_key(|one| (one.status.is_reachable(), one.generation))?;
     let may_join = spec.stack.is_none() && spec.has_data();
     newest.member.clone().filter(|_| may_join)

@@ -116,7 +116,7 @@ async fn a_change_waits_for_a_copy_that_has_locked_the_machine() {
         .environment
         .insert("MODE".to_owned(), "1".to_owned());
     site.apply(&spec).await.expect("a change");
-    assert_eq!(site.fleet().await.app("db").work.kills, []);
+    assert_eq!(site.fleet().await.app("db").rollout_record.kills, []);
 }
 
 #[tokio::test(start_paused = true)]
@@ -125,7 +125,7 @@ async fn a_stop_waits_for_a_copy_that_has_locked_the_machine() {
     Box::pin(power::run(&site.person(), "db", Action::Stop))
         .await
         .expect("a stop");
-    assert_eq!(site.fleet().await.app("db").work.kills, []);
+    assert_eq!(site.fleet().await.app("db").rollout_record.kills, []);
 }
 
 #[tokio::test(start_paused = true)]

@@ -50,7 +50,10 @@ fn the_plan_warns_of_each_change_that_erases_a_root_disk() {
         ["The apply may erase the root disk of app web"]
     );
     let stopped = warnings(more_memory(), |seen| {
-        (seen.work.is_stopped, seen.observation.workloads[0].status) = (true, Status::Stopped);
+        (
+            seen.rollout_record.is_stopped,
+            seen.observation.workloads[0].status,
+        ) = (true, Status::Stopped);
     });
     assert_eq!(
         stopped[0],

@@ -70,6 +70,8 @@ pub(crate) async fn of_volume(cluster: &Cluster, name: &str) -> Result<Vec<Store
 
 /// Reads the retired volumes of all units.
 pub(crate) async fn retired(cluster: &Cluster) -> Result<Vec<StoredVolume>, Error> {
+    // This list shows whether there are root disks among the volumes.
+    super::known_list(cluster).await?;
     within(cluster, &VolumeScope::default().with_retired()).await
 }
 

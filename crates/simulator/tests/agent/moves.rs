@@ -75,13 +75,14 @@ pub(crate) async fn with_writes<T>(site: &Site, change: impl Future<Output = T>)
     result
 }
 
-/// Returns each volume as `name on member`.
+/// Returns each volume as `name on member`, except the retired ones.
 fn volumes(site: &Site) -> Vec<String> {
     let all = site.control.volumes();
     let describe = |one: &serde_json::Value| {
         format!("{} on {}", one["name"], one["location"]).replace('"', "")
     };
     let mut all: Vec<String> = all.as_array().into_iter().flatten().map(describe).collect();
+    all.retain(|one| !one.starts_with("homelab.retired."));
     all.sort();
     all
 }

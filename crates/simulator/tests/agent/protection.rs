@@ -19,6 +19,7 @@ mod reloads;
 mod removal;
 mod restore;
 mod restore_test;
+mod retired;
 mod root_disk;
 mod stuck;
 mod switches;

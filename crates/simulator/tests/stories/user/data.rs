@@ -113,11 +113,12 @@ impl User {
         let options = RestoreOptions::default();
         let (site, plan) = Box::pin(restore::plan(&self.context, &unit, point, &options)).await?;
         let printed = plan.describe_restore(&site).concat();
-        // The command refuses this without a flag, so the user takes a backup. The judge checks each other restore.
+        // The command refuses this without a flag. The user takes a backup if there is one, and else adds the flag.
         if plan.may_be_inconsistent(&site) {
             let points = self.points(app, true).await?;
-            let backup = points.iter().rfind(|one| one.kind == PointKind::Backup);
-            return Box::pin(self.restore(app, backup)).await;
+            if let Some(backup) = points.iter().rfind(|one| one.kind == PointKind::Backup) {
+                return Box::pin(self.restore(app, Some(backup))).await;
+            }
         }
         if printed.contains("returns to the current data") {
             let mut checks = self.world.checks.borrow_mut();

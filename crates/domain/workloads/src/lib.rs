@@ -21,10 +21,9 @@ pub mod stack;
 pub mod unpack;
 
 /// The attributes of a `homelab_app` that the provider sets.
-pub const COMPUTED_ATTRIBUTES: [&str; 13] = [
+pub const COMPUTED_ATTRIBUTES: [&str; 12] = [
     "owner",
     "update_strategy",
-    "executor",
     "revision",
     "phase",
     "last_error",

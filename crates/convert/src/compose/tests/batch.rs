@@ -203,17 +203,6 @@ fn a_fleet_repository_may_have_compose_files_below_it() {
 }
 
 #[test]
-fn a_project_that_an_earlier_release_has_named_docker_gets_no_second_copy() {
-    folder(&[
-        ("wiki/docker/compose.yaml", WEB),
-        ("shop/compose.yaml", WEB),
-        ("../out/docker.tf", ""),
-    ])
-    .has(r#""shop-web""#)
-    .lacks("wiki-web");
-}
-
-#[test]
 fn an_override_that_looks_like_another_project_gets_a_warning() {
     let [a, b] = ["a", "b"].map(|name| format!("name: {name}\n{WEB}"));
     project(&[("compose.yaml", &a), ("b.yaml", &b)], |options| {

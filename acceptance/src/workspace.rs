@@ -2,14 +2,12 @@
 //! configuration and state.
 
 mod mirror;
-mod provider;
 mod run;
 
 use std::fs::{self, File};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
@@ -54,7 +52,6 @@ pub struct Workspace {
     wrapper: Option<(&'static str, String)>,
     /// Whether `tofu init` can install the provider; see [`Workspace::with_mirror`].
     has_mirror: bool,
-    has_earlier_provider: AtomicBool,
     timeout: Duration,
 }
 
@@ -83,7 +80,6 @@ impl Workspace {
             environment: Vec::new(),
             wrapper: None,
             has_mirror: false,
-            has_earlier_provider: AtomicBool::default(),
             timeout: COMMAND_TIMEOUT,
         };
         workspace.use_provider_of(programs)?;
@@ -105,6 +101,16 @@ impl Workspace {
             provider: ("toy", TOY),
             ..workspace
         })
+    }
+
+    /// Uses the provider of `programs` in all further commands.
+    pub fn use_provider_of(&self, programs: &Programs) -> Result<()> {
+        let provider = programs.folder.path().display();
+        let settings = format!(
+            "provider_installation {{\n  dev_overrides {{\n    \"{HOMELAB}\" = \"{provider}\"\n    \"{TOY}\" = \"{provider}\"\n  }}\n  \
+             direct {{}}\n}}\n"
+        );
+        self.write("home/tofu.rc", &settings)
     }
 
     /// Makes [`Workspace::main`] write this provider block before its text.
@@ -148,7 +154,7 @@ impl Workspace {
             "terraform {{\n  required_providers {{\n    {name} = {{ source = \"{source}\" }}\n  }}\n}}\n"
         );
         let block = &self.provider_block;
-        self.write_main(&format!("{requirement}\n{block}{text}"))
+        self.write("main.tf", &format!("{requirement}\n{block}{text}"))
     }
 
     pub fn write(&self, name: &str, text: &str) -> Result<()> {

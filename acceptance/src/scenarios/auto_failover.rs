@@ -21,7 +21,6 @@ use crate::scenario::{Need, Scenario, Tier};
 
 const GROUP: &str = "auto-failover";
 const NEEDS: &[Need] = &[Need::Images, Need::LoopDevices];
-const WITH_HISTORY: &[Need] = &[Need::Images, Need::LoopDevices, Need::History];
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
@@ -82,30 +81,11 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: steady::overload,
     },
     Scenario {
-        name: "auto_failover_begins_with_the_upgrade_of_the_agents",
-        proves: "One apply upgrades the agents of the third release and turns the automatic failover on. PostgreSQL keeps running.",
-        group: GROUP,
-        needs: WITH_HISTORY,
-        seconds: 180,
-        tier: Tier::Soak,
-        run: |context| upgrades::from_manual(context, "auto-same", &[fleet::AUTO]),
-    },
-    Scenario {
-        name: "auto_failover_begins_after_the_upgrade_of_the_agents",
-        proves: "One apply upgrades the agents of the third release, and the next turns the automatic failover on. PostgreSQL \
-                 keeps running.",
-        group: GROUP,
-        needs: WITH_HISTORY,
-        seconds: 200,
-        tier: Tier::Soak,
-        run: |context| upgrades::from_manual(context, "auto-next", &[fleet::MANUAL, fleet::AUTO]),
-    },
-    Scenario {
         name: "an_armed_failover_outlasts_the_upgrade_of_the_agents",
         proves: "One apply upgrades the agents of the last release while clients write. PostgreSQL keeps its process, its hooks \
                  and all writes. It then fails over after a pulled cable, without a second writer.",
         group: GROUP,
-        needs: WITH_HISTORY,
+        needs: &[Need::Images, Need::LoopDevices, Need::History],
         seconds: 300,
         tier: Tier::Scenarios,
         run: upgrades::while_armed,

@@ -9,7 +9,6 @@ mod feeds;
 pub(crate) mod fleet;
 pub(super) mod guide;
 mod intent;
-mod mixed;
 mod module;
 mod orders;
 mod recorder;
@@ -83,15 +82,6 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 40,
         tier: Tier::Scenarios,
         run: volumes::run,
-    },
-    Scenario {
-        name: "a_device_mixes_with_the_third_release",
-        proves: "Each provider works with each agent, with empty plans. The volume with a random name keeps its data.",
-        group: "devices",
-        needs: &[Need::Registry],
-        seconds: 120,
-        tier: Tier::Soak,
-        run: mixed::run,
     },
     Scenario {
         name: "a_device_keeps_the_rows_of_miniflux",

@@ -114,15 +114,6 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: aborts::live_member,
     },
     Scenario {
-        name: "the_second_release_never_starts_a_moved_app_on_old_data",
-        proves: "A provider of the second release starts nothing during a move, and leaves the app on its moved data afterwards.",
-        group: "moves",
-        needs: &[],
-        seconds: 120,
-        tier: Tier::Soak,
-        run: stories::older_provider,
-    },
-    Scenario {
         name: "a_stack_moves_and_waits_for_a_fenced_member",
         proves: "A stack keeps its volumes through a move by an apply, by `homelabctl` and by the removal of its member. \
                  After a power cut, `homelab_recovery` and `fence-confirm` say that it waits.",

@@ -150,9 +150,9 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_proxy_of_the_third_release_keeps_its_certificates",
-        proves: "A proxy of the third release gets today's provider and module. It shows the same certificate under the same root.",
+        proves: "The proxy that the third release has declared gets today's module. It shows the same certificate under the same root.",
         group: "privacy",
-        needs: &[Need::Images, Need::History],
+        needs: &[Need::Images],
         seconds: 60,
         tier: Tier::Scenarios,
         run: release::run,

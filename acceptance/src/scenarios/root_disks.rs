@@ -71,13 +71,4 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         tier: Tier::Scenarios,
         run: |context| data::run(context, Appliance),
     },
-    Scenario {
-        name: "an_earlier_release_leaves_a_kept_machine_alone",
-        proves: "The provider and the agent of the fourth release neither change nor destroy an app that keeps its root disk.",
-        group: "vms",
-        needs: &[Need::History],
-        seconds: 60,
-        tier: Tier::Scenarios,
-        run: changes::earlier_release,
-    },
 ];

@@ -220,8 +220,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "agents_are_upgraded_while_a_member_is_offline",
-        proves: "One apply upgrades the agents of the second release under load while a member is off, without a lost \
-                 connection. When the member returns, it gets a new agent, and all agents check their workloads.",
+        proves: "One apply upgrades the agents of the last release under load while a member is off, without a lost \
+                 connection. When the member returns, it gets a new agent too.",
         group: "service",
         needs: &[Need::History],
         seconds: 200,

@@ -1,16 +1,42 @@
-//! Tests workloads of release 0.2.0, whose init kills the program one second into a stop.
+//! Tests adopted OCI containers. Like the workloads of release 0.2.0, they run under an init that kills the program one
+//! second into a stop.
 
 use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
+use serde_json::json;
 
 use super::process::{QUICK, SLOW_SAVER, app, site};
 use super::{expect_output, only_workload};
-use crate::lab::Incus;
+use crate::lab::{Incus, POOL};
 use crate::scenario::Context;
 use crate::scenarios::agent::site::{Site, quick_agent};
-use crate::tofu::earlier;
+
+/// Starts the container of an [`app`] without the provider, and returns its import block. A single server needs no `member`.
+fn launch(site: &Site, app: &str, member: &str) -> Result<String> {
+    let (name, volume) = (format!("{app}-g0"), format!("{app}-data"));
+    let volumes = format!("/1.0/storage-pools/{POOL}/volumes/custom?target={member}");
+    site.observer.post(&volumes, &json!({ "name": volume }))?;
+    let container = json!({
+        "name": name, "type": "container",
+        "source": { "type": "image", "mode": "pull", "protocol": "oci", "server": "http://10.99.0.254:5000", "alias": "tool:v1" },
+        "config": { "oci.entrypoint": "/bin/sh /script" },
+        "devices": {
+            "root": { "type": "disk", "path": "/", "pool": POOL },
+            "data": { "type": "disk", "path": "/data", "pool": POOL, "source": volume },
+        },
+    });
+    site.observer
+        .post(&format!("/1.0/instances?target={member}"), &container)?;
+    site.workspace.write("script", SLOW_SAVER)?;
+    let script = site.workspace.folder().join("script");
+    site.incus(&format!("file push {} {name}/script", script.display()))?;
+    site.incus(&format!("start {name}"))?;
+    Ok(format!(
+        "import {{\n  to = homelab_app.{app}\n  id = \"{app}={name}\"\n}}\n"
+    ))
+}
 
 fn expect_log(site: &Site, app: &str, expected: &str) -> Result<()> {
     let workload = only_workload(&site.observer, app)?;
@@ -18,11 +44,10 @@ fn expect_log(site: &Site, app: &str, expected: &str) -> Result<()> {
 }
 
 pub(super) fn in_a_rollout(context: &Context) -> Result<()> {
-    let earlier = Context::new(earlier::programs(earlier::THIRD, &context.programs)?);
-    let (_registry, mut site) = site(&earlier, "changeover", 1, Incus::V7)?;
+    let (_registry, site) = site(context, "changeover", 1, Incus::V7)?;
     let fleet = |change| app("db", SLOW_SAVER, change, QUICK) + &app("lost", SLOW_SAVER, "", QUICK);
-    site.deploy(&fleet(""))?;
-    site.switch_to(context)?;
+    let imports = launch(&site, "db", "")? + &launch(&site, "lost", "")?;
+    site.deploy(&(fleet("") + &imports))?;
     site.workspace
         .expect_empty_plan()?
         .says("App db may get only one second")?
@@ -46,14 +71,13 @@ pub(super) fn in_a_rollout(context: &Context) -> Result<()> {
 }
 
 pub(super) fn in_a_move_and_a_reboot(context: &Context) -> Result<()> {
-    let earlier = Context::new(earlier::programs(earlier::THIRD, &context.programs)?);
-    let (_registry, mut site) = site(&earlier, "old-init", 3, Incus::Os)?;
+    let (_registry, site) = site(context, "old-init", 3, Incus::Os)?;
     let on = |name, member| {
         let more = format!("{QUICK}\nplacement = {{ member = {member:?}, allow_stop = true }}");
         app(name, SLOW_SAVER, "", &more)
     };
-    site.deploy(&(on("db", "m3") + &on("moved", "m3")))?;
-    site.switch_to(context)?;
+    let imports = launch(&site, "db", "m3")? + &launch(&site, "moved", "m3")?;
+    site.deploy(&(on("db", "m3") + &on("moved", "m3") + &imports))?;
     site.deploy(&(on("db", "m3") + &on("moved", "m2") + &quick_agent()))?
         .says_not("process 1")?;
     expect_log(&site, "moved", "child stop saved child")?;

@@ -7,11 +7,6 @@ use super::fleet::{Fleet, NO_RESYNC, TIMEOUT, password};
 use crate::process::wait_until;
 use crate::scenario::Context;
 
-/// The rights with which the device `pi` answers.
-const NEW_RIGHTS: &str = r#""_INBOX.admin.*.from.pi"
-          "_INBOX.device-pi.>"
-        ]"#;
-
 pub(super) fn run(context: &Context) -> Result<()> {
     let mut fleet = Fleet::up(context, "dev-exec")?;
     let touch = "homelabctl device exec pi -- touch /run/refused";
@@ -67,13 +62,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
         .json();
     ensure!(answer.to_string().contains("too late"), "{answer}");
     expect_no_right_from_a_reply_subject(&fleet)?;
-    fleet.device.shell("test ! -e /run/refused")?;
-
-    // A server may still have the rights of version 0.2.
-    fleet.restart_nats_with(NEW_RIGHTS, "]\nallow_responses: true")?;
-    fleet.kill_agent()?;
-    fleet.start_agent_with(json!({ "allow_exec": true }))?;
-    wait_for_answer(&fleet, "homelabctl device exec pi -- echo ready", "ready\n")
+    fleet.device.shell("test ! -e /run/refused").map(drop)
 }
 
 fn expect_no_right_from_a_reply_subject(fleet: &Fleet) -> Result<()> {

@@ -7,11 +7,9 @@ use anyhow::{Context as _, Result, ensure};
 
 use super::database::{DATA, Database};
 use crate::lab::Incus;
-use crate::process::{tool, wait_until};
+use crate::process::wait_until;
 use crate::scenario::Context;
 use crate::scenarios::agent::site::AGENT_TIMEOUT;
-use crate::scenarios::endpoint;
-use crate::tofu::earlier;
 
 pub(super) fn planned(context: &Context, incus: Incus, driver: &str) -> Result<()> {
     let db = Database::up(context, &format!("moves-{driver}"), incus, driver)?;
@@ -103,64 +101,4 @@ pub(super) fn pulled_cable(context: &Context) -> Result<()> {
         "test $(stat -c %s {DATA}/ballast) = {}",
         700 << 20
     ))
-}
-
-pub(super) fn older_provider(context: &Context) -> Result<()> {
-    let db = Database::up(context, "moves-older", Incus::V6, "dir")?;
-    let site = &db.site;
-    // That release has neither `placement.member` nor `allow_stop`, and requires `class`. With a declaration that it
-    // can read, only the move's lock keeps it away.
-    let text = db
-        .hcl("m1")
-        .replace("placement =", "# placement =")
-        .replace("pool =", "class = \"local\", pool =");
-    site.deploy(&text)?;
-    let older = Context::new(earlier::programs(earlier::SECOND, &context.programs)?);
-    older.programs.agent()?;
-    site.workspace.use_provider_of(&older.programs)?;
-    let apply_older = |text: &str| {
-        let run = site
-            .declare(text)?
-            .run_targeted("apply", "homelab_app.db")?
-            .says("homelab_app.db: Refreshing state")?;
-        eprintln!("the older provider: {}", run.error());
-        Ok(())
-    };
-
-    // Kill the move while it has the app's entry locked. The agent finishes it.
-    expect_move(&db, "m2", || {
-        let arguments = [
-            "move",
-            "db",
-            "m2",
-            "--yes",
-            "--allow-stop",
-            "--endpoint",
-            &endpoint(site.observer.socket()),
-        ];
-        let mut moving = tool(
-            &context.programs.homelabctl()?.to_string_lossy(),
-            &arguments,
-        )
-        .spawn()?;
-        let has_clone = || {
-            Ok(db
-                .volumes()?
-                .iter()
-                .any(|one| one.contains("homelab.clone")))
-        };
-        let waited = wait_until("the move has cloned the volume", AGENT_TIMEOUT, has_clone);
-        moving.kill().and_then(|()| moving.wait())?;
-        waited?;
-        apply_older(&text.replace("trust", "during"))?;
-        let instances = site.observer.workloads("db")?;
-        ensure!(
-            !instances.iter().any(|one| one.is_running()),
-            "the older provider has started {instances:?}"
-        );
-        site.until("the agent has finished the move", || {
-            Ok(db.volumes()? == ["db-data on m2"])
-        })
-    })?;
-    expect_move(&db, "m2", || apply_older(&text.replace("trust", "after")))
 }

@@ -9,7 +9,6 @@ use anyhow::{Context as _, Result, ensure};
 use super::site::Site;
 use crate::lab::{Lab, POOL};
 use crate::scenario::Context;
-use crate::timings::timed;
 use crate::tofu::repository;
 
 pub(super) fn run(context: &Context) -> Result<()> {
@@ -21,7 +20,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     let site = Site::up(&context.programs, "examples", 1)?;
     for (number, (path, blocks)) in examples.iter().enumerate() {
         let text = adapt::to_lab(blocks);
-        timed(path, || apply(context, &site.lab, number, &text)).with_context(|| {
+        apply(context, &site.lab, number, &text).with_context(|| {
             format!(
                 "applying {path}. Use an image of acceptance/images/recipes, or write \"# {}: REASON\" above the resource",
                 find::UNTESTED

@@ -11,7 +11,6 @@ use crate::lab::{Incus, POOL};
 use crate::observer::Observer;
 use crate::scenario::Context;
 use crate::scenarios::packaging::installed::Installed;
-use crate::timings::timed;
 
 pub(super) const PAGE: &str = "docs/guides/getting-started.md";
 
@@ -22,11 +21,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     let steps = blocks(PAGE, "sh")?;
     let ([compose], [proxy], [init, self_test, convert, apply, request]) =
         (blocks(PAGE, "yaml")?, blocks(PAGE, "hcl")?, &steps);
-    let shell = |script: &str| {
-        timed(script, || {
-            installed.shell(workspace, &(exports(&steps) + script))
-        })
-    };
+    let shell = |script: &str| installed.shell(workspace, &(exports(&steps) + script));
     observer.post(
         &format!("/1.0/storage-pools/{POOL}/volumes/custom"),
         &json!({ "name": "homelab.photos" }),

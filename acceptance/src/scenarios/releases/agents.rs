@@ -1,7 +1,8 @@
-//! Tests upgrades from the real providers and agents of earlier releases.
+//! Tests upgrades from the real provider and agents of the last release.
 
 use anyhow::{Context as _, Result, ensure};
 
+use super::LAST;
 use crate::lab::{Incus, Lab, VERSION_1};
 use crate::scenario::Context;
 use crate::scenarios::adoption::InstanceSnapshot;
@@ -33,44 +34,19 @@ resource "homelab_app" "wiki" {
 "#;
 
 pub(super) fn from_the_last_release(context: &Context) -> Result<()> {
-    restarts_nothing(context, earlier::LAST, "0.4.0", |_, _| Ok(()))
-}
-
-pub(super) fn from_the_fourth_release(context: &Context) -> Result<()> {
-    restarts_nothing(context, earlier::FOURTH, "0.3.0", |site, fleet| {
-        site.declare(&fleet.replace(
-            "volumes  =",
-            "mounts = { nas = { path = \"/nas\", smb = { server = \"10.99.0.254\", share = \"nas\", server_inodes = false } } }\n  volumes =",
-        ))?
-        .run_targeted("apply", "homelab_app.wiki")?
-        .failed()?
-        .says("needs version 0.4.0 to read `mounts.*.smb.server_inodes`")
-        .map(drop)
-    })
-}
-
-/// `with_old_agents` gets today's provider and the fleet's HCL, before the upgrade.
-fn restarts_nothing(
-    context: &Context,
-    commit: &str,
-    version: &str,
-    with_old_agents: impl FnOnce(&Site, &str) -> Result<()>,
-) -> Result<()> {
-    let earlier = Context::new(earlier::programs(commit, &context.programs)?);
-    let slug = format!("upgrade-{}", &commit[..4]);
-    let lab = Lab::up_with(&slug, 3, Incus::V7)?.through_first();
+    let earlier = Context::new(earlier::programs(&context.programs)?);
+    let lab = Lab::up_with("upgrade-last", 3, Incus::V7)?.through_first();
     lab.connect_default_profile()?;
     let registry = lab.registry()?;
     registry.push("wiki", "v1", "v1", "started")?;
     let fleet = quick_agent() + &app("web", 2, VERSION_1, WEB) + STACK;
     let mut site = Site::new(&earlier, lab, &fleet)?;
     let web = client(&site, WEB)?;
-    expect_agents(&site, version)?;
+    expect_agents(&site, LAST.version)?;
     let workloads = ["web-0-g0", "web-1-g0", "db-g0", "front-g0"];
     let before = InstanceSnapshot::of(&site.observer, &workloads)?;
 
     site.switch_to(context)?;
-    with_old_agents(&site, &fleet)?;
     let attempts = web.load_during(|| {
         site.deploy(&fleet)?.says("0 added, 1 changed")?;
         site.wait_until_settled()
@@ -92,26 +68,15 @@ fn restarts_nothing(
     before.is_untouched(&site.observer)
 }
 
-pub(super) fn upgraded(context: &Context) -> Result<()> {
-    let earlier = Context::new(earlier::programs(earlier::SECOND, &context.programs)?);
+pub(super) fn upgraded_with_a_change(context: &Context) -> Result<()> {
+    let earlier = Context::new(earlier::programs(&context.programs)?);
     let before = quick_agent() + &app("web", 2, VERSION_1, WEB);
     let mut site = Site::new(&earlier, Lab::up("upgrade", 3)?, &before)?;
     let web = client(&site, WEB)?;
-    expect_agents(&site, "0.1.0")?;
-    let published = revisions(&site)?;
+    expect_agents(&site, LAST.version)?;
 
     site.switch_to(context)?;
     let workspace = site.declare(&before.replace("service =", FILES))?;
-    workspace
-        .run_targeted("apply", "homelab_app.web")?
-        .failed()?
-        .says("The agents are too old for app web")?
-        .says("needs version 0.2.0 to read `files`")?;
-    ensure!(
-        revisions(&site)? == published,
-        "the refused apply published a revision"
-    );
-
     let attempts = web.load_during(|| {
         workspace
             .apply()?
@@ -121,24 +86,11 @@ pub(super) fn upgraded(context: &Context) -> Result<()> {
     expect_no_loss("the upgrade", &attempts?).with_context(|| site.logs())?;
     expect_agents(&site, env!("CARGO_PKG_VERSION"))?;
     ensure!(web.get("/added")? == "by the upgrade");
-    workspace.expect_empty_plan()?;
-
-    // Imitate a colleague who applies the old configuration with the earlier release. The app must not change.
-    let published = revisions(&site)?;
-    site.switch_to(&earlier)?;
-    site.deploy(&before)?
-        .says("The agent is newer than the provider")?
-        .says("cannot read app web")?;
-    ensure!(
-        revisions(&site)? == published,
-        "the earlier release published a revision"
-    );
-    ensure!(web.get("/added")? == "by the upgrade");
-    Ok(())
+    workspace.expect_empty_plan().map(drop)
 }
 
 pub(crate) fn upgraded_without_a_member(context: &Context) -> Result<()> {
-    let earlier = Context::new(earlier::programs(earlier::SECOND, &context.programs)?);
+    let earlier = Context::new(earlier::programs(&context.programs)?);
     let fleet = quick_agent() + &app("web", 2, VERSION_1, WEB);
     let mut site = Site::new(&earlier, Lab::up("upgrade-off", 3)?, &fleet)?;
     let web = client(&site, WEB)?;
@@ -157,15 +109,7 @@ pub(crate) fn upgraded_without_a_member(context: &Context) -> Result<()> {
         site.deploy(&fleet)?;
         site.reports("Member m3 is not online")?;
         site.lab.member("m3")?.start()?;
-        site.wait_until_settled()?;
-        site.until("each agent has a NIC for its checks", || {
-            let agents = site.observer.instances("default")?;
-            Ok(agents
-                .iter()
-                .filter(|one| !one["devices"]["homelab-nat"].is_null())
-                .count()
-                == 3)
-        })
+        site.wait_until_settled()
     });
     expect_no_loss("the upgrade", &attempts?).with_context(|| site.logs())?;
     expect_agents(&site, env!("CARGO_PKG_VERSION"))

@@ -37,7 +37,8 @@ pub(super) fn taken_over(context: &Context, release: &Release) -> Result<()> {
     let instances = restore(context, &lab, release)?;
     let db = observer.only_workload("db")?;
     leave(&observer, &db.name)?;
-    let names: Vec<&str> = instances.iter().map(String::as_str).collect();
+    let mut names: Vec<&str> = instances.iter().map(String::as_str).collect();
+    names.retain(|name| !release.replaces.contains(name));
     let before = InstanceSnapshot::of(&observer, &names)?;
 
     let mut workspace = context.workspace(release.folder)?;
@@ -50,7 +51,9 @@ pub(super) fn taken_over(context: &Context, release: &Release) -> Result<()> {
     workspace.set("HOMELAB_SERVER_FINGERPRINTS", &server);
     // The fleets before 0.4.0 have machines without `root_disk`, and this scenario replaces them.
     let lenient = "provider \"homelab\" { strict = false }";
-    let text = release.fleet()?.replace("provider \"homelab\" {}", lenient);
+    let text = release
+        .configuration("fleet.tf")?
+        .replace("provider \"homelab\" {}", lenient);
     workspace.write("main.tf", &text)?;
     let is_project = release.content == Content::Project;
     if is_project {

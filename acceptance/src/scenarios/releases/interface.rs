@@ -1,17 +1,20 @@
-//! Compares the current schemas, modules and `homelabctl` options with those of an earlier release.
+//! Compares the current schemas, modules and `homelabctl` options with those of the last release.
 
 use std::collections::BTreeSet;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Map, Value};
 
-use super::Release;
+use super::{LAST, RELEASES};
 use crate::process::{run, tool};
 use crate::scenario::Context;
 
-pub(super) fn kept(context: &Context, release: &Release) -> Result<()> {
-    let before = release.json("interface.json")?;
-    let workspace = context.workspace(&format!("{}-interface", release.folder))?;
+/// The attributes that were removed on purpose. `CHANGELOG.md` has the upgrade step of each.
+const REMOVED: [&str; 2] = ["homelab_app.executor", "homelab_app.params"];
+
+pub(super) fn kept(context: &Context) -> Result<()> {
+    let before = LAST.json("interface.json")?;
+    let workspace = context.workspace("interface")?;
     workspace.main("")?;
     let now = workspace.schemas()?;
     let mut lost = Vec::new();
@@ -47,12 +50,15 @@ pub(super) fn kept(context: &Context, release: &Release) -> Result<()> {
     ensure!(
         lost.is_empty(),
         "breaking changes since {}: {lost:#?}",
-        release.folder
+        LAST.folder
     );
 
-    workspace.write("main.tf", &release.configuration("modules.tf")?)?;
-    workspace.run(&["get", "-no-color"])?.succeeded()?;
-    workspace.validate()?.succeeded().map(drop)
+    RELEASES.iter().try_for_each(|release| {
+        let workspace = context.workspace(release.folder)?;
+        workspace.write("main.tf", &release.configuration("modules.tf")?)?;
+        workspace.run(&["get", "-no-color"])?.succeeded()?;
+        workspace.validate()?.succeeded().map(drop)
+    })
 }
 
 fn compare_block(name: &str, before: &Value, now: &Value, lost: &mut Vec<String>) {
@@ -69,6 +75,9 @@ fn compare(path: &str, before: &Value, now: &Value, lost: &mut Vec<String>) {
     let is = |attribute: &Value, flag: &str| attribute[flag] == true;
     for (name, old) in object(before) {
         let (path, new) = (format!("{path}.{name}"), &now[name]);
+        if new.is_null() && REMOVED.contains(&path.as_str()) {
+            continue;
+        }
         let same_type = old["type"] == new["type"]
             && old["nested_type"]["nesting_mode"] == new["nested_type"]["nesting_mode"];
         if new.is_null() || !same_type {

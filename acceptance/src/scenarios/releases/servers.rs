@@ -22,8 +22,12 @@ impl Servers {
         // The members and skopeo see only the lab's folder.
         let [busybox, image] = ["busybox", "image.tar"].map(|name| lab.directory().join(name));
         run(tool("cp", &["/bin/busybox"]).arg(&busybox))?;
-        let disk = json!({ "type": "disk", "source": busybox, "path": "/bin/busybox", "readonly": "true" });
-        let profile = json!({ "devices": { "busybox": disk } });
+        // The module `proxy` runs `caddy reload`, and the image has no Caddy.
+        let caddy = lab.directory().join("caddy");
+        fs::write(&caddy, "#!/bin/sh\n")?;
+        run(tool("chmod", &["755"]).arg(&caddy))?;
+        let disk = |source, path| json!({ "type": "disk", "source": source, "path": path, "readonly": "true" });
+        let profile = json!({ "devices": { "busybox": disk(busybox, "/bin/busybox"), "caddy": disk(caddy, "/bin/caddy") } });
         lab.observer()
             .request("PATCH", "/1.0/profiles/default", Some(&profile))?;
         lab.connect_default_profile()?;

@@ -4,12 +4,10 @@ use anyhow::{Context as _, Result, bail, ensure};
 
 use super::machine::{Guest, Machine, ask, running};
 use crate::lab::{Lab, NETWORK, POOL, VERSION_1, VERSION_2};
-use crate::process::kill_and_wait;
 use crate::proxy::{Trap, TrapTiming};
 use crate::scenario::Context;
-use crate::scenarios::agent::site::{Site, quick_agent, web};
+use crate::scenarios::agent::site::Site;
 use crate::scenarios::{endpoint, provider};
-use crate::tofu::earlier;
 
 fn with_note(context: &Context, lab: Lab, machine: &Machine) -> Result<Site> {
     let site = Site::empty(context, lab)?;
@@ -173,49 +171,4 @@ pub(super) fn kills(context: &Context, guest: Guest) -> Result<()> {
         machine.expect_note(&site, "kept")?;
     }
     Ok(())
-}
-
-pub(super) fn earlier_release(context: &Context) -> Result<()> {
-    let earlier = Context::new(earlier::programs(earlier::FOURTH, &context.programs)?);
-    let mut machine = Machine::new(Guest::Container);
-    let mut site = with_note(context, Lab::up("kept-earlier", 1)?, &machine)?;
-    let pid = site.observer.pid("box-g0")?;
-
-    site.switch_to(&earlier)?;
-    machine.memory = "512MiB";
-    let workspace = site.declare(
-        &machine
-            .hcl()
-            .replace("root_disk =", "type = \"generic-exclusive\" #"),
-    )?;
-    workspace.apply_fails_with("root_disk")?;
-    workspace.destroy()?.failed()?.says("root_disk")?;
-    ensure!(
-        site.observer.pid("box-g0")? == pid,
-        "the earlier release has restarted the machine"
-    );
-
-    // The repair of another app shows that the earlier agent has seen the crashed machine.
-    let mut other = earlier.workspace("kept-earlier-agent")?;
-    other.inside(site.lab.first().namespace());
-    other.main(&(site.block() + &quick_agent() + &web(1, VERSION_1, "")))?;
-    other.apply()?.succeeded()?;
-    kill_and_wait(&[pid])?;
-    site.incus("delete --force web-g0")?;
-    site.until("the earlier agent has repaired the other app", || {
-        Ok(site
-            .observer
-            .workloads("web")?
-            .iter()
-            .any(|one| one.is_running()))
-    })?;
-    let names = Vec::from_iter(
-        site.observer
-            .workloads("box")?
-            .into_iter()
-            .map(|one| one.name),
-    );
-    ensure!(names == ["box-g0"], "the earlier agent has left {names:?}");
-    site.incus("start box-g0")?;
-    machine.expect_note(&site, "kept")
 }

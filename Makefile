@@ -12,7 +12,7 @@ IMAGES = ./acceptance/rootfs-7.0 && ./acceptance/images/build
 MONTHLY = $(if $(filter monthly,$(LAB_INCUS)),./acceptance/rootfs-monthly)
 
 .PHONY: check fuzz sim stories docs install device release help
-.PHONY: test smoke demo scenarios all-scenarios earlier-scenarios soak bench lab-up lab-down prerequisites lab-prerequisites
+.PHONY: test smoke demo scenarios earlier-scenarios soak bench lab-up lab-down prerequisites lab-prerequisites
 
 ##@ These need no root, no Incus and, once cargo has the dependencies, no network
 
@@ -74,10 +74,12 @@ help: ## Show this list
 
 ##@ These run real Incus. They need root. On Debian 12 and 13 they install missing packages; elsewhere they name them
 
+# With CI=true, further scenarios run in the spare time. That time counts from the start of make, so it includes the build.
+STARTED_AT := $(shell date +%s)
 test: ## Run `make check`, cargo-deny, shellcheck and a scenario for each feature; the last line counts all tests
 	@./acceptance/prerequisites
 	@($(IMAGES)) & $(BUILD) --bins --features tfplugin/testing; built=$$?; wait; exit $$built
-	@$(ACCEPTANCE) test
+	@$(ACCEPTANCE) test $(STARTED_AT)
 
 smoke: prerequisites ## Run one scenario for each main feature; a few minutes after the build [LAB_INCUS=monthly]
 	@$(ACCEPTANCE) smoke
@@ -91,11 +93,8 @@ demo: ## Run examples/quickstart step by step in a temporary lab
 	@$(filter-out --quiet,$(BUILD)) --bin homelab-agent
 	@$(ACCEPTANCE) demo
 
-scenarios: prerequisites ## Run scenarios by name [ARGS="rollout --test-threads 1"], or list them with ARGS=--describe
+scenarios: prerequisites ## Run all scenarios but those of the soak, or some [ARGS="rollout joins"] [ARGS="--shard 1/4"] [ARGS=--describe]
 	@$(ACCEPTANCE) scenarios $(ARGS)
-
-all-scenarios: prerequisites ## Run the scenarios that have not passed on this source yet, or the next ones [COUNT=40]
-	@$(ACCEPTANCE) all-scenarios $(COUNT)
 
 earlier-scenarios: prerequisites ## Run the scenarios of an earlier release against today's programs: RELEASE=COMMIT [ARGS=rollout]
 	@./acceptance/earlier-scenarios $(or $(RELEASE),$(error Name a commit or a tag, such as RELEASE=052d7a3)) $(ARGS)

@@ -53,3 +53,10 @@ jobs:
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           rustup toolchain install
       - run: .ci/run
+      # Flaky scenarios leave logs too.
+      - if: always()
+        uses: actions/upload-artifact@v4
+        with:
+          name: scenario-logs-${{ matrix.debian }}
+          path: target/scenario-logs
+          if-no-files-found: ignore

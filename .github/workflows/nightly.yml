@@ -56,7 +56,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          # Some scenarios build earlier releases from the history.
+          # Some scenarios build the last release from the history.
           fetch-depth: 0
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@v2
@@ -80,3 +80,9 @@ jobs:
         run: make soak ARGS="${{ matrix.arguments }}"
         env:
           CHAOS_SEED: ${{ github.run_number }}
+      - if: always()
+        uses: actions/upload-artifact@v4
+        with:
+          name: scenario-logs-${{ strategy.job-index }}
+          path: target/scenario-logs
+          if-no-files-found: ignore

@@ -39,7 +39,6 @@ use anyhow::{Result, bail};
 use crate::interrupt;
 use crate::lab::{self, Lab};
 use crate::scenario::Context;
-use crate::timings::timed;
 use crate::tofu::{Build, Programs};
 
 /// Runs all benchmarks, or the named ones.
@@ -49,8 +48,8 @@ pub fn run(names: &[&str]) -> Result<()> {
     lab::check_machine()?;
     let context = Context::new(Programs::find(Build::Installed)?);
     println!("Host: {}", context.programs.tofu_description);
-    for (name, benchmark) in chosen {
-        timed(name, || benchmark(&context))?;
+    for (_, benchmark) in chosen {
+        benchmark(&context)?;
     }
     Ok(())
 }

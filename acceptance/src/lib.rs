@@ -3,7 +3,8 @@
 //!
 //! A [`scenario`] starts a [`lab`] of Incus daemons and runs `tofu` in a [`workspace`]. It checks the result through
 //! the [`observer`], a plain HTTP client for Incus. The [`proxy`] records the provider's requests, and can kill it at a
-//! chosen one. The [`simulator`] replaces the lab for large clusters and virtual machines.
+//! chosen one. The [`simulator`] replaces the lab for large clusters and virtual machines. The [`runner`] starts a
+//! process for each scenario.
 
 pub mod alike;
 pub mod bench;
@@ -13,18 +14,17 @@ pub mod http;
 pub mod interrupt;
 pub mod lab;
 pub mod listener;
+pub mod logs;
 pub mod observer;
 pub mod pair;
 pub mod process;
 pub mod proxy;
-pub mod resume;
+pub mod runner;
 pub mod scenario;
 pub mod scenarios;
 pub mod simulator;
-pub mod smoke;
 pub mod soak;
 pub mod suite;
-pub mod timings;
 pub mod tofu;
 pub mod watch;
 pub mod workspace;

@@ -4,14 +4,20 @@
     reason = "a command-line tool prints its results"
 )]
 
+use std::num::NonZeroUsize;
 use std::path::Path;
 use std::process::ExitCode;
+use std::time::{Duration, UNIX_EPOCH};
 
 use acceptance::lab::{self, Incus, Lab, Record, Tunnel};
 use acceptance::process::Missing;
-use acceptance::scenario::{self, Options, Tier};
-use acceptance::{bench, demo, interrupt, resume, scenarios, smoke, soak, suite};
+use acceptance::runner::Runner;
+use acceptance::runner::attempt::{self, Launcher};
+use acceptance::runner::selection::Selection;
+use acceptance::scenario::{self, Tier};
+use acceptance::{bench, demo, interrupt, scenarios, soak, suite};
 use anyhow::{Context, Result, bail};
+use clap::Parser as _;
 use serde_json::json;
 
 const USAGE: &str = "usage:
@@ -21,9 +27,9 @@ const USAGE: &str = "usage:
   acceptance lab down [ID | --stale | --all]      take down the lab that this checkout brought up, a lab, those without a
                                                   runner, all
   acceptance lab list                             labs on this machine
-  acceptance scenarios [--describe] [--strict] [--allow-skip TAG] [FILTER] [--list] [--test-threads N]
-  acceptance all-scenarios [COUNT]                the next scenarios that have not passed on this source
-  acceptance test                                 all checks and unit tests, and a scenario for each feature
+  acceptance scenarios [NAME]...                  scenarios by name or group; --help lists the options
+  acceptance test STARTED_AT                      all checks and unit tests, and a scenario for each feature;
+                                                  CI counts its time from STARTED_AT, in seconds since 1970
   acceptance smoke                                one scenario for each main feature
   acceptance demo                                 examples/quickstart, step by step
   acceptance soak [--shard 2/8] [NAME]...         kill the provider around every request, and run the long scenarios;
@@ -37,10 +43,39 @@ const USAGE: &str = "usage:
                                                   HOUSEHOLD_REST_MINUTES
 ";
 
+#[derive(clap::Parser)]
+struct Options {
+    #[command(flatten)]
+    selection: Selection,
+    /// Describe the scenarios of all tiers instead of running them
+    #[arg(long)]
+    describe: bool,
+    /// Fail if this machine lacks a prerequisite of a scenario
+    #[arg(long)]
+    strict: bool,
+    /// How many scenarios run at the same time; 1.5 per core by default
+    #[arg(long, value_name = "N")]
+    test_threads: Option<NonZeroUsize>,
+}
+
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    let result = match words.as_slice() {
+    match run(&words) {
+        Ok(code) => ExitCode::from(code),
+        Err(error) => {
+            eprintln!("{error:#}");
+            ExitCode::from(if error.chain().any(|cause| cause.is::<Missing>()) {
+                2
+            } else {
+                1
+            })
+        }
+    }
+}
+
+fn run(words: &[&str]) -> Result<u8> {
+    match words {
         ["lab", "guard", directory] => lab::guard::run_guard(Path::new(directory)).map(|()| 0),
         ["lab", "incusos", socket, address] => {
             lab::incusos::serve(Path::new(socket), address).map(|()| 0)
@@ -48,11 +83,12 @@ fn main() -> ExitCode {
         ["lab", "hold-tunnel", slug] => hold_tunnel(slug).map(|()| 0),
         ["lab", "hold-registry", slug] => hold_lab(slug, true).map(|()| 0),
         ["lab", "hold", slug] => hold_lab(slug, false).map(|()| 0),
-        ["scenarios", options @ ..] => scenarios(options),
-        ["all-scenarios"] => resume::run(None),
-        ["all-scenarios", count] => resume::run(Some(count)),
-        ["test"] => suite::run(),
-        ["smoke"] => smoke::run(),
+        ["attempt", name, kill_every, store, logs] => {
+            attempt::main(name, kill_every.parse()?, Path::new(store), Path::new(logs))
+        }
+        ["scenarios", ..] => scenarios(Tier::Scenarios, &Options::parse_from(words)),
+        ["smoke", ..] => scenarios(Tier::Smoke, &Options::parse_from(words)),
+        ["test", started_at] => suite::run(UNIX_EPOCH + Duration::from_secs(started_at.parse()?)),
         ["demo"] => demo::run().map(|()| 0),
         ["soak", "chaos"] => acceptance::chaos::run().map(|()| 0),
         ["soak", names @ ..] => soak::run(names),
@@ -63,17 +99,6 @@ fn main() -> ExitCode {
         _ => {
             eprint!("{USAGE}");
             Ok(64)
-        }
-    };
-    match result {
-        Ok(code) => ExitCode::from(code),
-        Err(error) => {
-            eprintln!("{error:#}");
-            ExitCode::from(if error.chain().any(|cause| cause.is::<Missing>()) {
-                2
-            } else {
-                1
-            })
         }
     }
 }
@@ -162,15 +187,21 @@ fn hold(directory: &Path) -> Result<()> {
     waited.context("waiting").map(drop)
 }
 
-fn scenarios(words: &[&str]) -> Result<u8> {
-    let options = Options::parse(words)?;
+fn scenarios(tier: Tier, options: &Options) -> Result<u8> {
+    let selection = &options.selection;
     if options.describe {
-        scenario::describe(&scenarios::all());
+        scenario::describe(&selection.choose(scenarios::all(), Tier::Soak)?);
         return Ok(0);
     }
+    let chosen = selection.choose(scenarios::up_to(Tier::Soak), tier)?;
     interrupt::listen()?;
-    let tally = scenario::run(&scenarios::up_to(Tier::Scenarios), &options)?;
-    Ok(tally.exit_code(options.strict))
+    let mut runner = Runner::new(Launcher::new()?)?;
+    if let Some(threads) = options.test_threads {
+        runner.at_a_time = threads.get();
+    }
+    runner.run(&chosen)?;
+    runner.retry(None)?;
+    Ok(runner.finish(options.strict))
 }
 
 fn lab_down(which: &[&str]) -> Result<()> {

@@ -8,6 +8,7 @@ use std::os::fd::AsFd as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -128,12 +129,33 @@ pub fn wait_until(
     }
 }
 
-/// Returns the state letter and the parent of a process, or `None` if it doesn't exist.
-fn status(pid: u32) -> Option<(char, u32)> {
+/// Returns the fields of `/proc/PID/stat` from the third on, or `None` if the process doesn't exist.
+fn stat(pid: u32) -> Option<Vec<String>> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     // The command name is in parentheses, and may itself contain spaces and parentheses.
-    let mut fields = stat.get(stat.rfind(')')? + 1..)?.split_whitespace();
-    Some((fields.next()?.chars().next()?, fields.next()?.parse().ok()?))
+    let fields = stat.rsplit_once(')')?.1.split_whitespace();
+    Some(fields.map(str::to_owned).collect())
+}
+
+/// Returns the state letter and the parent of a process, or `None` if it doesn't exist.
+fn status(pid: u32) -> Option<(char, u32)> {
+    let stat = stat(pid)?;
+    Some((stat.first()?.chars().next()?, stat.get(1)?.parse().ok()?))
+}
+
+/// Returns the processor time of a process and of the children that it has waited for, in hundredths of a second.
+fn ticks(pid: u32) -> u64 {
+    let times = stat(pid).into_iter().flatten().skip(11).take(4);
+    times.filter_map(|ticks| ticks.parse::<u64>().ok()).sum()
+}
+
+/// The [`ticks`] of the killed processes that were no children of this process.
+static KILLED_TICKS: AtomicU64 = AtomicU64::new(0);
+
+/// Returns the processor time of this process, of its ended children, and of the processes that it has killed. A workload
+/// that Incus has stopped is none of these.
+pub fn processor_time() -> Duration {
+    Duration::from_millis(10 * (ticks(std::process::id()) + KILLED_TICKS.load(Ordering::Relaxed)))
 }
 
 /// Whether a process exists and is not a zombie.
@@ -147,12 +169,7 @@ pub fn parent(pid: u32) -> Option<u32> {
 
 /// Returns the start time of a process in clock ticks since boot. Together with the pid, it identifies the process.
 pub fn started_at(pid: u32) -> Option<u64> {
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    stat.get(stat.rfind(')')? + 1..)?
-        .split_whitespace()
-        .nth(19)?
-        .parse()
-        .ok()
+    stat(pid)?.get(19)?.parse().ok()
 }
 
 pub fn all() -> Vec<u32> {
@@ -196,6 +213,10 @@ pub fn signal(pid: u32, signal: Signal) {
 
 /// Kills processes with SIGKILL and waits until they have exited.
 pub fn kill_and_wait(pids: &[u32]) -> Result<()> {
+    let others = pids
+        .iter()
+        .filter(|pid| parent(**pid) != Some(std::process::id()));
+    KILLED_TICKS.fetch_add(others.map(|pid| ticks(*pid)).sum(), Ordering::Relaxed);
     for pid in pids {
         signal(*pid, Signal::KILL);
     }

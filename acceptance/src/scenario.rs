@@ -1,23 +1,17 @@
-//! The scenario type and its runner. A scenario is a function that returns an error if the tested behaviour is wrong.
-//! If the machine lacks a scenario's prerequisite, the runner reports a skip, never a pass.
+//! A scenario is a function that returns an error if the tested behaviour is wrong. It declares its prerequisites, and
+//! gets the programs under test in a [`Context`].
 
 mod tier;
 
-use std::collections::BTreeSet;
-use std::fs::File;
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use anyhow::{Context as _, Result};
-use libtest_mimic::{Arguments, Failed, Trial};
 
-use crate::lab::{self, Incus, Lab, Mirror, Registry, S3, Tunnel};
+use crate::lab::{Incus, Lab, Mirror, Registry, S3, Tunnel};
 use crate::proxy::Proxy;
-use crate::resume;
 use crate::scenarios::{provider, provider_for};
-use crate::timings::timed;
-use crate::tofu::{self, Build, Programs};
+use crate::tofu::{self, Programs};
 use crate::workspace::Workspace;
 
 pub use tier::Tier;
@@ -61,7 +55,7 @@ pub enum Need {
 }
 
 impl Need {
-    /// Returns the tag that `--allow-skip` takes.
+    /// Returns the name that messages use.
     pub fn tag(self) -> &'static str {
         match self {
             Need::OpenTofu => "opentofu",
@@ -120,13 +114,20 @@ pub struct Scenario {
     /// The group name, which also works as a filter on the command line.
     pub group: &'static str,
     pub needs: &'static [Need],
-    /// The approximate duration. The longest scenarios start first.
+    /// The approximate duration on two cores. The longest scenarios start first, and CI plans its spare time with it.
     pub seconds: u32,
     pub tier: Tier,
     pub run: fn(&Context) -> Result<()>,
 }
 
-/// The input of every scenario: the programs under test and the shared labs.
+impl Scenario {
+    /// Returns a prerequisite that this machine lacks.
+    pub fn unmet_need(&self) -> Option<Need> {
+        self.needs.iter().copied().find(|need| !need.is_met())
+    }
+}
+
+/// The input of every scenario: the programs under test, and two labs that start on first use.
 #[derive(Debug)]
 pub struct Context {
     pub programs: Programs,
@@ -138,22 +139,24 @@ pub struct Context {
 }
 
 impl Context {
-    /// Creates a context. The shared labs start on first use.
+    /// The default of [`Context::kill_every`].
+    pub const KILL_EVERY: usize = 3;
+
     pub fn new(programs: Programs) -> Context {
         Context {
             programs,
-            kill_every: 3,
+            kill_every: Context::KILL_EVERY,
             single: Mutex::default(),
             cluster: Mutex::default(),
         }
     }
 
-    /// Returns the shared standalone server. Each scenario must use its own names on it.
+    /// Returns a standalone server. Each call returns the same one, and the sweeps of the soak share it.
     pub fn single(&self) -> Result<Arc<Lab>> {
         shared(&self.single, "single", 1)
     }
 
-    /// Returns the shared cluster of three. Scenarios must not kill its members.
+    /// Returns a cluster of three. Each call returns the same one.
     pub fn cluster(&self) -> Result<Arc<Lab>> {
         shared(&self.cluster, "cluster", 3)
     }
@@ -200,86 +203,9 @@ fn shared(place: &Mutex<Option<Arc<Lab>>>, slug: &str, members: usize) -> Result
     if let Some(lab) = lab.as_ref() {
         return Ok(Arc::clone(lab));
     }
-    let up = Arc::new(timed(slug, || Lab::up(slug, members))?);
+    let up = Arc::new(Lab::up(slug, members)?);
     *lab = Some(Arc::clone(&up));
     Ok(up)
-}
-
-/// The runner's command-line options.
-#[derive(Debug, Default)]
-pub struct Options {
-    /// Whether to print the scenarios' descriptions instead of running them.
-    pub describe: bool,
-    /// Whether a skip is a failure, unless `allowed_skips` lists it.
-    pub strict: bool,
-    /// The prerequisites, as [`Need::tag`] names them, whose absence may skip a scenario even in strict mode.
-    pub allowed_skips: BTreeSet<String>,
-    /// The file that gets the result of each scenario as soon as it ends.
-    pub journal: Option<PathBuf>,
-    /// The arguments for libtest-mimic, such as filters, `--list` and `--test-threads`.
-    pub rest: Vec<String>,
-}
-
-impl Options {
-    /// Extracts the runner's own options and keeps the others in `rest`.
-    pub fn parse(arguments: &[&str]) -> Result<Options> {
-        let mut options = Options::default();
-        let mut arguments = arguments.iter();
-        while let Some(argument) = arguments.next() {
-            match *argument {
-                "--describe" => options.describe = true,
-                "--strict" => options.strict = true,
-                "--allow-skip" => {
-                    let tag = arguments.next().context("--allow-skip needs a tag")?;
-                    options.allowed_skips.insert((*tag).to_owned());
-                }
-                other => options.rest.push(other.to_owned()),
-            }
-        }
-        Ok(options)
-    }
-
-    /// Runs 1.5 scenarios per core. With more, the long ones slow Incus down until the agents discard their reads.
-    pub fn in_parallel(mut self) -> Result<Options> {
-        let at_a_time = std::thread::available_parallelism()?.get() * 3 / 2;
-        self.rest
-            .extend(["--test-threads".to_owned(), at_a_time.to_string()]);
-        Ok(self)
-    }
-}
-
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Tally {
-    pub passed: u64,
-    pub failed: u64,
-    /// Scenarios that didn't run because a prerequisite is missing.
-    pub skipped: u64,
-    /// Skips that strict mode counts as failures.
-    pub refused_skips: u64,
-}
-
-impl Tally {
-    pub fn add(&mut self, other: &Tally) {
-        self.passed += other.passed;
-        self.failed += other.failed;
-        self.skipped += other.skipped;
-        self.refused_skips += other.refused_skips;
-    }
-
-    /// Returns 0 for success, 1 for a failure or a forbidden skip, and 3 for a skip outside strict mode. Code 2 is
-    /// reserved for [`process::Missing`].
-    ///
-    /// [`process::Missing`]: crate::process::Missing
-    pub fn exit_code(self, strict: bool) -> u8 {
-        match self {
-            Tally { failed: 1.., .. } => 1,
-            Tally {
-                refused_skips: 1.., ..
-            } if strict => 1,
-            Tally { skipped: 1.., .. } if !strict => 3,
-            _ => 0,
-        }
-    }
 }
 
 /// Prints the description, group, prerequisites, duration and tier of each scenario.
@@ -303,142 +229,9 @@ pub fn describe(scenarios: &[Scenario]) {
     }
 }
 
-/// Runs the selected scenarios and counts the results.
-#[allow(clippy::print_stdout, reason = "the runner reports skips on stdout")]
-pub fn run(scenarios: &[Scenario], options: &Options) -> Result<Tally> {
-    let arguments = Arguments::from_iter(
-        std::iter::once("acceptance".to_owned()).chain(options.rest.iter().cloned()),
-    );
-    let context = if arguments.list {
-        None
-    } else {
-        Some(Arc::new(prepare()?))
-    };
-    let unmet = |scenario: &Scenario| scenario.needs.iter().copied().find(|need| !need.is_met());
-    let trials = scenarios
-        .iter()
-        .map(|scenario| {
-            trial(*scenario, context.clone(), options.journal.clone())
-                .with_ignored_flag(unmet(scenario).is_some())
-        })
-        .collect();
-    let conclusion = libtest_mimic::run(&arguments, trials);
-    let mut tally = Tally {
-        passed: conclusion.num_passed,
-        failed: conclusion.num_failed,
-        ..Tally::default()
-    };
-    if arguments.list {
-        return Ok(tally);
-    }
-    for scenario in scenarios
-        .iter()
-        .filter(|scenario| is_chosen(scenario, &arguments))
-    {
-        if let Some(need) = unmet(scenario) {
-            tally.skipped += 1;
-            let allowed = options.allowed_skips.contains(need.tag());
-            tally.refused_skips += u64::from(!allowed);
-            println!(
-                "SKIPPED {}: this machine has no {}",
-                scenario.name,
-                need.tag()
-            );
-        }
-    }
-    Ok(tally)
-}
-
-fn prepare() -> Result<Context> {
-    lab::check_machine()?;
-    let programs = Programs::find(Build::Debug)?;
-    eprintln!("Scenarios run with {}.", programs.tofu_description);
-    Ok(Context::new(programs))
-}
-
-fn trial(scenario: Scenario, context: Option<Arc<Context>>, journal: Option<PathBuf>) -> Trial {
-    let run = move || match &context {
-        Some(context) => {
-            let held = timed(scenario.name, || (scenario.run)(context));
-            if let Some(journal) = journal {
-                let mut file = File::options().create(true).append(true).open(journal)?;
-                file.write_all(resume::entry(scenario.name, &held).as_bytes())?;
-            }
-            held.map_err(|error| Failed::from(format!("{error:#}")))
-        }
-        None => Err(Failed::from("scenarios are only listed")),
-    };
-    Trial::test(scenario.name, run).with_kind(scenario.group)
-}
-
-/// Whether the filters select a scenario. Like libtest-mimic, this also matches against `[group] name`.
-fn is_chosen(scenario: &Scenario, arguments: &Arguments) -> bool {
-    let with_group = format!("[{}] {}", scenario.group, scenario.name);
-    let matches = |filter: &String| {
-        if arguments.exact {
-            scenario.name == filter || with_group == *filter
-        } else {
-            with_group.contains(filter.as_str())
-        }
-    };
-    arguments.filter.as_ref().is_none_or(matches) && !arguments.skip.iter().any(matches)
-}
-
 #[cfg(test)]
 mod tests {
-    use super::*;
-
-    #[test]
-    fn the_exit_code_tells_failures_and_skips_apart() {
-        let tally = |passed, failed, skipped, refused_skips| Tally {
-            passed,
-            failed,
-            skipped,
-            refused_skips,
-        };
-        for (tally, plain, strict) in [
-            (tally(5, 0, 0, 0), 0, 0),
-            (tally(5, 1, 0, 0), 1, 1),
-            (tally(5, 1, 1, 1), 1, 1),
-            (tally(5, 0, 1, 0), 3, 0),
-            (tally(5, 0, 1, 1), 3, 1),
-        ] {
-            assert_eq!(
-                (tally.exit_code(false), tally.exit_code(true)),
-                (plain, strict),
-                "{tally:?}"
-            );
-        }
-    }
-
-    #[test]
-    fn options_of_the_runner_are_taken_out() {
-        let options = Options::parse(&[
-            "--strict",
-            "network",
-            "--allow-skip",
-            "terraform",
-            "--exact",
-        ])
-        .expect("good");
-        assert!(options.strict && !options.describe);
-        assert!(options.allowed_skips.contains("terraform"));
-        assert_eq!(options.rest, ["network", "--exact"]);
-        Options::parse(&["--allow-skip"]).expect_err("a tag is missing");
-    }
-
-    #[test]
-    fn scenarios_are_chosen_by_name_or_group() {
-        let scenario = crate::scenarios::all()[0];
-        let chosen = |words: &[&str]| {
-            let words = ["acceptance"].iter().chain(words);
-            is_chosen(&scenario, &Arguments::from_iter(words))
-        };
-        let with_group = format!("[{}] {}", scenario.group, scenario.name);
-        assert!(chosen(&[]) && chosen(&[scenario.group]) && chosen(&[scenario.name]));
-        assert!(chosen(&["--exact", &with_group]) && !chosen(&["--exact", scenario.group]));
-        assert!(!chosen(&["--skip", scenario.group]) && !chosen(&["no such group"]));
-    }
+    use std::collections::BTreeSet;
 
     #[test]
     fn every_scenario_declares_itself() {

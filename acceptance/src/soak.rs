@@ -3,23 +3,24 @@
 //! leaves out.
 #![allow(clippy::print_stdout, reason = "the results go to stdout")]
 
-mod shard;
-
 use std::collections::BTreeSet;
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::Instant;
 
-use anyhow::{Result, bail};
+use anyhow::{Result, ensure};
 
 use crate::interrupt;
-use crate::lab::{self, Incus};
+use crate::lab::Incus;
 use crate::proxy::{Fault, RequestFilter, TrapTiming};
+use crate::runner::Runner;
+use crate::runner::attempt::Launcher;
+use crate::runner::shard::Shard;
 use crate::scenario::{Context, Scenario, Tier};
 use crate::scenarios::joins::MemberOperation::{Bootstrap, Join, Removal};
 use crate::scenarios::{self, AppOperation, joins};
-use crate::tofu::{Build, Programs};
-use shard::Shard;
+use crate::tofu::Programs;
 
 /// The number of concurrent sweeps. A sweep interrupts one operation at each request in turn, and mostly waits.
 const PARALLEL_SWEEPS: usize = 3;
@@ -85,8 +86,8 @@ pub fn run(arguments: &[&str]) -> Result<u8> {
         ["--shard", shard, names @ ..] => (shard.parse()?, names),
         names => (Shard::WHOLE, names),
     };
+    check_names(names)?;
     interrupt::listen()?;
-    lab::check_machine()?;
     let mut sweeps = Vec::new();
     for (name, act) in SWEEPS {
         if names.is_empty() || names.contains(&name) {
@@ -106,49 +107,48 @@ pub fn run(arguments: &[&str]) -> Result<u8> {
             );
         }
     }
-    let scenarios = chosen(names);
-    if sweeps.is_empty() && scenarios.is_empty() {
-        let mut known = BTreeSet::from(SWEEPS.map(|(name, _)| name));
-        known.extend(scenarios::all().iter().flat_map(selectors));
-        bail!(
-            "nothing to do: {} is none of {}",
-            names.join(" "),
-            Vec::from_iter(known).join(", ")
-        );
-    }
-    let mut context = Context::new(Programs::find(Build::Debug)?);
+    let mut launcher = Launcher::new()?;
+    launcher.kill_every = 1;
+    let mut context = Context::new(Programs::shared(launcher.programs.folder.path())?);
     context.kill_every = 1;
-    println!(
-        "Killing the provider with {}.",
-        context.programs.tofu_description
-    );
-    // Start the shared lab now, so that its startup doesn't count towards a sweep's time.
-    context.single()?;
-    let (waiting, failed) = (Mutex::new(shard.select(sweeps)), Mutex::new(0u8));
+    let waiting = Mutex::new(shard.select(sweeps));
+    let (passed, failed) = (AtomicU64::new(0), AtomicU64::new(0));
     thread::scope(|scope| {
         for _ in 0..PARALLEL_SWEEPS {
             scope.spawn(|| {
                 while let Some((name, act, how)) = next(&waiting) {
-                    if !sweep(&context, name, act, how) {
-                        *failed
-                            .lock()
-                            .unwrap_or_else(std::sync::PoisonError::into_inner) = 1;
-                    }
+                    let count = if sweep(&context, name, act, how) {
+                        &passed
+                    } else {
+                        &failed
+                    };
+                    count.fetch_add(1, Ordering::Relaxed);
                 }
             });
         }
     });
-    let mut failed = failed.into_inner().unwrap_or(1);
-    for scenario in shard.select(scenarios) {
-        match (scenario.run)(&context) {
-            Ok(()) => println!("{}: passed", scenario.name),
-            Err(error) => {
-                println!("{}: FAILED: {error:#}", scenario.name);
-                failed = 1;
-            }
-        }
-    }
-    Ok(failed)
+    drop(context);
+    let mut runner = Runner::new(launcher)?;
+    runner.at_a_time = 1;
+    (runner.tally.passed, runner.tally.failed) = (passed.into_inner(), failed.into_inner());
+    // The soak looks for rare faults, so it retries nothing.
+    runner.run(&Vec::from_iter(shard.select(chosen(names))))?;
+    Ok(runner.finish(true))
+}
+
+/// Fails if a name selects neither a sweep nor a scenario.
+fn check_names(names: &[&str]) -> Result<()> {
+    let mut known = BTreeSet::from(SWEEPS.map(|(name, _)| name));
+    known.extend(scenarios::all().iter().flat_map(selectors));
+    let mut unknown = names.to_vec();
+    unknown.retain(|name| !known.contains(name) && chosen(&[name]).is_empty());
+    ensure!(
+        unknown.is_empty(),
+        "Nothing matches {}. Give the whole name of a scenario, or one of: {}",
+        unknown.join(", "),
+        Vec::from_iter(known).join(", ")
+    );
+    Ok(())
 }
 
 fn next<T>(waiting: &Mutex<impl Iterator<Item = T>>) -> Option<T> {
@@ -220,6 +220,13 @@ mod tests {
             let is_chosen = runs(&[], one.name) && runs(&[one.group], one.name);
             assert!(is_chosen && !runs(&["roll"], one.name), "{}", one.name);
         }
+    }
+
+    #[test]
+    fn an_unknown_name_is_an_error_even_beside_known_ones() {
+        check_names(&["roll", "devices", SCENARIOS[0].1]).expect("known names");
+        let error = check_names(&["roll", "rol"]).expect_err("an unknown name");
+        assert!(error.to_string().contains("matches rol."), "{error}");
     }
 
     #[test]

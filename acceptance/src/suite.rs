@@ -1,18 +1,20 @@
-//! `make test`: runs its scenarios and, at the same time, the format check, unit tests, clippy, cargo-deny and shellcheck.
-//! It prints only failures and the final count.
+//! `make test`: compiles and lints, and then runs the unit tests beside the scenarios. CI then runs further scenarios in
+//! its spare time.
 #![allow(clippy::print_stdout, reason = "this command prints its results")]
 
-use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 use std::thread;
+use std::time::{Instant, SystemTime};
 
 use anyhow::{Context, Result, anyhow};
 
-use crate::process::combined_output;
-use crate::scenario::{self, Need, Options, Tally, Tier};
-use crate::timings::timed;
-use crate::{interrupt, lab, resume, scenarios, tofu};
+use crate::process::{self, combined_output, tool};
+use crate::runner::attempt::Launcher;
+use crate::runner::budget::{self, Budget};
+use crate::runner::{Runner, Tally};
+use crate::scenario::{Need, Tier};
+use crate::{interrupt, scenarios, tofu};
 
 const FORMAT: &[&str] = &["fmt", "--all", "--check"];
 
@@ -43,62 +45,84 @@ const DENY: &[&str] = &[
 /// Checks the scripts that LXC runs as root.
 const SHELLCHECK: &str = "shellcheck crates/domain/spec/src/hook/*.sh";
 
-/// Runs everything, and prints the count of all tests as the last line.
-pub fn run() -> Result<u8> {
+/// Runs everything, and prints the count of all tests as the last line. `started_at` is when `make test` started.
+pub fn run(started_at: SystemTime) -> Result<u8> {
     interrupt::listen()?;
-    // Report missing tools before the build, which takes minutes.
-    lab::check_machine()?;
+    let is_ci = std::env::var("CI").is_ok_and(|value| value == "true");
+    let budget = is_ci.then_some(Budget { started_at });
     let cargo_deny = find_cargo_deny()?;
-    timed("cargo build", tofu::build_all)?;
-    let mut options = Options::parse(&["--strict", "--quiet"])?.in_parallel()?;
-    options.allowed_skips = allowed_skips(tofu::on_path("micromamba").is_some());
-    // `make all-scenarios` then skips these scenarios. A source archive has no commit, so it gets no journal.
-    options.journal = resume::journal().ok();
-    let tally = thread::scope(|scope| {
-        let checking = scope.spawn(|| check(&cargo_deny));
-        let mut tally = scenario::run(&scenarios::up_to(Tier::Test), &options)?;
-        tally.add(&checking.join().map_err(|_| anyhow!("a check panicked"))??);
-        anyhow::Ok(tally)
+    let launcher = Launcher::new()?;
+    launcher.programs.build_all()?;
+    let mut runner = Runner::new(launcher)?;
+    runner.allowed_skips = allowed_skips(tofu::on_path("micromamba").is_some());
+    // A compiler would starve the labs, so all that compiles comes first.
+    for tally in [
+        timed("cargo fmt", || cargo(FORMAT))?,
+        timed("cargo test --no-run", || cargo(TEST_BUILD))?,
+        timed("cargo clippy", || cargo(LINTS))?,
+        timed("cargo deny", || lint(Command::new(cargo_deny).args(DENY)))?,
+        timed("shellcheck", || lint(&mut tool("sh", &["-c", SHELLCHECK])))?,
+    ] {
+        runner.tally.add(&tally);
+    }
+    let unit_tests = thread::scope(|scope| {
+        let testing = scope.spawn(|| timed("cargo test", || cargo(TESTS)));
+        runner.run(&scenarios::up_to(Tier::Test))?;
+        testing.join().map_err(|_| anyhow!("a check panicked"))?
     })?;
+    runner.tally.add(&unit_tests);
+    runner.retry(budget)?;
+    if let Some(budget) = budget
+        && !runner.has_failures()
+    {
+        use_spare_time(&mut runner, budget)?;
+    }
+    Ok(runner.finish(true))
+}
+
+fn use_spare_time(runner: &mut Runner, budget: Budget) -> Result<()> {
+    let mut git = tool("git", &["rev-parse", "HEAD"]);
+    // A source archive has no commit.
+    let commit = process::run(git.current_dir(tofu::repository())).unwrap_or_default();
+    let mut extras = budget::extras(scenarios::all(), &commit);
+    extras.retain(|one| one.unmet_need().is_none());
+    let first = extras.first().context("no scenario is left")?.name;
+    let minutes = budget.elapsed().as_secs() / 60;
     println!(
-        "{} passed, {} failed, {} skipped",
-        tally.passed, tally.failed, tally.skipped
+        "{minutes} minutes have passed. Extra scenarios run while time is left, from {first} on."
     );
-    Ok(tally.exit_code(options.strict))
+    let before = runner.tally.passed;
+    runner.run_extras(&extras, budget)?;
+    runner.retry(Some(budget))?;
+    let passed = runner.tally.passed - before;
+    println!(
+        "{passed} of {} extra scenarios have run and passed.",
+        extras.len()
+    );
+    Ok(())
+}
+
+/// Runs a check, and prints its result and its duration.
+fn timed(what: &str, check: impl FnOnce() -> Result<Tally>) -> Result<Tally> {
+    let started_at = Instant::now();
+    let tally = check()?;
+    let result = if tally.failed == 0 { "ok" } else { "FAILED" };
+    println!("{result:7} {what}: {} s", started_at.elapsed().as_secs());
+    Ok(tally)
 }
 
 /// Returns the prerequisites that `make test` can't provide. If any other one is missing, the run fails.
-fn allowed_skips(has_micromamba: bool) -> BTreeSet<String> {
-    let from_conda = [
+fn allowed_skips(has_micromamba: bool) -> Vec<Need> {
+    if has_micromamba {
+        return Vec::new();
+    }
+    vec![
         Need::S3,
         Need::Ntfy,
         Need::DockerCompose,
         Need::Actionlint,
         Need::Terraform,
-    ];
-    let missing = from_conda.into_iter().filter(|_| !has_micromamba);
-    missing.map(|need| need.tag().to_owned()).collect()
-}
-
-/// Runs the format check, the unit tests, clippy, cargo-deny and shellcheck. Compilers get a low priority, so that
-/// they don't slow down the scenarios. Unit tests keep the normal priority, because they have deadlines.
-fn check(cargo_deny: &Path) -> Result<Tally> {
-    let mut tally = Tally::default();
-    for (what, arguments, niceness) in [
-        ("cargo fmt", FORMAT, "0"),
-        ("cargo test --no-run", TEST_BUILD, "10"),
-        ("cargo test", TESTS, "0"),
-        ("cargo clippy", LINTS, "10"),
-    ] {
-        tally.add(&timed(what, || cargo(arguments, niceness))?);
-    }
-    tally.add(&timed("cargo deny", || {
-        lint(Command::new(cargo_deny).args(DENY))
-    })?);
-    tally.add(&timed("shellcheck", || {
-        lint(Command::new("sh").args(["-c", SHELLCHECK]))
-    })?);
-    Ok(tally)
+    ]
 }
 
 /// Finds cargo-deny in `target/tools/bin`, where `acceptance/prerequisites` installs it, or else on the PATH.
@@ -126,12 +150,10 @@ fn lint(command: &mut Command) -> Result<Tally> {
     Ok(tally)
 }
 
-fn cargo(arguments: &[&str], niceness: &str) -> Result<Tally> {
+fn cargo(arguments: &[&str]) -> Result<Tally> {
     let program = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-    let mut command = Command::new("nice");
+    let mut command = Command::new(program);
     command
-        .args(["-n", niceness])
-        .arg(program)
         .args(arguments)
         .current_dir(tofu::repository())
         .env("CARGO_TERM_COLOR", "never")
@@ -193,7 +215,7 @@ mod tests {
     #[test]
     fn a_tool_that_could_be_installed_excuses_no_skip() {
         assert!(allowed_skips(true).is_empty());
-        assert!(allowed_skips(false).contains("seaweedfs"));
+        assert!(allowed_skips(false).contains(&Need::S3));
     }
 
     #[test]

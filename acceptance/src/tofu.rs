@@ -2,11 +2,10 @@
 
 pub mod earlier;
 
-use std::collections::BTreeSet;
-use std::fs;
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::OnceLock;
 
 use anyhow::{Context, Result};
 use tempfile::TempDir;
@@ -19,6 +18,9 @@ const PROVIDER: &str = "terraform-provider-homelab";
 const HOMELABCTL: &str = "homelabctl";
 
 const AGENT: &str = "homelab-agent";
+
+/// The folder beside the provider in which it looks for the agent's images.
+const AGENT_IMAGES: &str = "agent";
 
 const DEVICE: &str = "homelab-device";
 
@@ -49,55 +51,49 @@ pub struct Programs {
     /// The temporary folder with copies of the programs and with the scenarios' workspaces.
     pub folder: TempDir,
     pub build: Build,
-    /// Whether these are the programs of an earlier release.
-    pub is_earlier: bool,
-    /// The programs that are already in `folder`. The mutex stays locked while a program is built and copied.
-    built: Mutex<BTreeSet<&'static str>>,
+    /// The folder that gets each program when it is built. The scenarios of a run share it. `folder` has hard links.
+    store: PathBuf,
 }
 
 impl Programs {
     /// Finds or builds OpenTofu, and builds the provider.
     pub fn find(build: Build) -> Result<Programs> {
         let (tofu, origin) = find_tofu()?;
-        let provider = build_program(build, PROVIDER)?;
-        let folder = tempfile::Builder::new()
-            .prefix("validate-run-")
-            .tempdir()
-            .context("creating a temporary folder")?;
-        // Use a copy, so that a rebuild doesn't affect running scenarios.
-        let copy = folder.path().join(PROVIDER);
-        fs::copy(&provider, &copy).with_context(|| format!("copying {}", provider.display()))?;
         let version = run(&mut tool(&tofu.to_string_lossy(), &["version"]))?;
         // Search for the version line, because `tofu version` may print a warning about the CLI configuration first.
         let version = version
             .lines()
             .find(|line| line.contains(" v"))
             .unwrap_or("a program without a version");
+        let description = format!("{version} ({origin}: {})", tofu.display());
         Ok(Programs {
-            is_earlier: false,
-            tofu_description: format!("{version} ({origin}: {})", tofu.display()),
-            tofu,
-            folder,
-            build,
-            built: Mutex::default(),
+            tofu_description: description,
+            ..Programs::new(tofu, build, None)?
         })
     }
 
-    /// Returns `Programs` with the same provider, but with `program` (such as Terraform) in place of OpenTofu.
+    /// Returns the programs of a scenario's process. `store` is the folder of the runner's programs.
+    pub fn shared(store: &Path) -> Result<Programs> {
+        Programs::new(find_tofu()?.0, Build::Debug, Some(store))
+    }
+
+    /// Returns the same programs, but with `program` (such as Terraform) in place of OpenTofu.
     pub fn with_host(&self, program: &Path) -> Result<Programs> {
-        let folder = tempfile::Builder::new()
-            .prefix("validate-run-")
-            .tempdir()
-            .context("creating a temporary folder")?;
-        fs::copy(self.provider(), folder.path().join(PROVIDER)).context("copying the provider")?;
-        Ok(Programs {
-            is_earlier: false,
-            tofu: program.to_owned(),
-            tofu_description: format!("{}", program.display()),
+        Programs::new(program.to_owned(), self.build, Some(&self.store))
+    }
+
+    fn new(tofu: PathBuf, build: Build, store: Option<&Path>) -> Result<Programs> {
+        let folder =
+            TempDir::with_prefix("validate-run-").context("creating a temporary folder")?;
+        let programs = Programs {
+            tofu_description: tofu.display().to_string(),
+            store: store.unwrap_or(folder.path()).to_owned(),
+            tofu,
             folder,
-            build: self.build,
-            built: Mutex::default(),
-        })
+            build,
+        };
+        programs.on_demand(PROVIDER, || build_program(build, PROVIDER))?;
+        Ok(programs)
     }
 
     pub fn provider(&self) -> PathBuf {
@@ -121,16 +117,11 @@ impl Programs {
 
     /// Like [`Programs::agent`], and returns the path of the agent's program.
     pub fn agent_program(&self) -> Result<PathBuf> {
-        let images = self.folder.path().join("agent");
-        let build = || {
-            let program = build_program(self.build, AGENT)?;
-            let packing = repository().join("packaging/agent-image");
-            let mut packing = tool(&packing.to_string_lossy(), &[]);
-            packing.arg(&program).arg(std::env::consts::ARCH);
-            run(packing.arg(&images)).context("packing the agent")?;
-            Ok(program)
-        };
-        self.on_demand(AGENT, build)
+        let program = self.on_demand(AGENT, || build_program(self.build, AGENT))?;
+        self.provide(AGENT_IMAGES, |images| {
+            pack_agent(repository(), &program, images)
+        })?;
+        Ok(program)
     }
 
     /// Returns the path of the toy provider, and builds it on first use.
@@ -143,22 +134,46 @@ impl Programs {
         self.on_demand(SIMULATOR, build_simulator)
     }
 
-    fn on_demand(
-        &self,
-        name: &'static str,
-        build: impl FnOnce() -> Result<PathBuf>,
-    ) -> Result<PathBuf> {
-        let copy = self.folder.path().join(name);
-        let mut built = self.built.lock().unwrap_or_else(PoisonError::into_inner);
-        if !built.contains(name) {
-            let program = build()?;
-            // Copy in a child process. If this process held the file open for writing, a concurrently forked child
-            // would inherit it, and running the program would fail with ETXTBSY.
-            run(tool("cp", &[]).arg(&program).arg(&copy))?;
-            built.insert(name);
-        }
-        Ok(copy)
+    /// Builds all programs. Scenarios then never call cargo, so they don't wait for its lock.
+    pub fn build_all(&self) -> Result<()> {
+        self.homelabctl()?;
+        self.device()?;
+        self.toy()?;
+        self.simulator()?;
+        self.agent()
     }
+
+    /// Returns a copy of a program, so that a rebuild doesn't affect running scenarios.
+    fn on_demand(&self, name: &str, build: impl FnOnce() -> Result<PathBuf>) -> Result<PathBuf> {
+        // Copy in a child process. If this process held the file open for writing, a concurrently forked child would
+        // inherit it, and running the program would fail with ETXTBSY.
+        self.provide(name, |copy| {
+            run(tool("cp", &[]).arg(build()?).arg(copy)).map(drop)
+        })
+    }
+
+    /// Returns the path of a file or folder in `folder`. If the store lacks it, `make` creates it at the given path.
+    fn provide(&self, name: &str, make: impl FnOnce(&Path) -> Result<()>) -> Result<PathBuf> {
+        let (stored, own) = (self.store.join(name), self.folder.path().join(name));
+        let lock = File::create(stored.with_extension("lock"))?;
+        lock.lock()?;
+        if !stored.exists() {
+            let unfinished = stored.with_extension("unfinished");
+            make(&unfinished)?;
+            fs::rename(unfinished, &stored)?;
+        }
+        if !own.exists() {
+            run(tool("cp", &["--archive", "--link"]).arg(stored).arg(&own))?;
+        }
+        Ok(own)
+    }
+}
+
+/// Packs the agent's image into `images`, with the script of the source tree `source`.
+fn pack_agent(source: &Path, program: &Path, images: &Path) -> Result<()> {
+    let mut packing = Command::new(source.join("packaging/agent-image"));
+    packing.arg(program).arg(std::env::consts::ARCH).arg(images);
+    run(&mut packing).context("packing the agent").map(drop)
 }
 
 pub fn repository() -> &'static Path {
@@ -258,18 +273,6 @@ fn build_tofu(built: &Path) -> Result<()> {
     fs::rename(&unfinished, built).context("keeping OpenTofu")
 }
 
-/// Whether [`build_all`] has run.
-static IS_BUILT: OnceLock<()> = OnceLock::new();
-
-/// Builds all programs with the debug profile. Scenarios then never call cargo, so they don't wait for its lock while
-/// clippy runs.
-pub fn build_all() -> Result<()> {
-    let all = ["--workspace", "--test", "tidy", "--bins"];
-    cargo_build(&[&all[..], &TOY_FEATURES].concat()).context("building the programs")?;
-    IS_BUILT.get_or_init(|| ());
-    Ok(())
-}
-
 /// Builds one of the product's programs. If `PROVIDER` names a prebuilt provider, takes the program from its folder
 /// instead.
 fn build_program(build: Build, name: &str) -> Result<PathBuf> {
@@ -311,15 +314,11 @@ fn build_simulator() -> Result<PathBuf> {
 fn build_debug(program: &str, more: &[&str]) -> Result<PathBuf> {
     let selection = ["--workspace", "--test", "tidy", "--bin", program];
     let always = ["--bin", "acceptance", "--bin", PROVIDER];
-    if IS_BUILT.get().is_none() {
-        cargo_build(&[&selection[..], &always, more].concat())
-            .with_context(|| format!("building {program}"))?;
-    }
+    run(&mut cargo_command(
+        &[&selection[..], &always, more].concat(),
+    ))
+    .with_context(|| format!("building {program}"))?;
     Ok(target().join("debug").join(program))
-}
-
-fn cargo_build(arguments: &[&str]) -> Result<()> {
-    run(&mut cargo_command(arguments)).map(drop)
 }
 
 fn cargo_command(arguments: &[&str]) -> Command {

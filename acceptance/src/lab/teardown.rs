@@ -23,6 +23,7 @@ pub(super) fn take_down(record: &Record) -> Result<()> {
     for place in record.places() {
         attempt(power_off(place));
     }
+    crate::logs::save_lab(&record.directory);
     remove_shared_groups();
     for namespace in record
         .places()

@@ -7,7 +7,7 @@ pub enum Tier {
     Smoke,
     /// One scenario for each other feature, and most that take only seconds. `make scenarios` runs it too.
     Test,
-    /// Variants and further faults. `make soak` runs them too, and so the nightly workflow does.
+    /// Variants and further faults. CI runs some in its spare time, and `make soak` runs all.
     Scenarios,
     /// Scenarios that take long or need the machine for themselves.
     Soak,
@@ -41,6 +41,20 @@ mod tests {
                 tier.command()
             );
         }
+    }
+
+    /// A long scenario rarely fits into CI's spare time. Lower the number when you shorten one, and never raise it.
+    #[test]
+    fn a_new_scenario_of_ci_declares_at_most_two_minutes() {
+        const OLD_LONG_SCENARIOS: usize = 42;
+        let mut long = up_to(Tier::Scenarios);
+        long.retain(|one| one.seconds > 120);
+        assert_eq!(
+            long.len(),
+            OLD_LONG_SCENARIOS,
+            "split a new scenario of more than 120 s, or give it `Tier::Soak`: {:#?}",
+            Vec::from_iter(long.iter().map(|one| one.name))
+        );
     }
 
     /// A new feature must not push these out of CI.

@@ -1,12 +1,11 @@
 //! Builds the programs of the last release from the git history, for the upgrade scenarios.
 
-use std::collections::BTreeSet;
-use std::path::PathBuf;
-use std::sync::Mutex;
+use std::path::Path;
 
 use anyhow::{Context as _, Result};
+use tempfile::TempDir;
 
-use super::{AGENT, HOMELABCTL, PROVIDER, Programs, repository};
+use super::{AGENT, AGENT_IMAGES, HOMELABCTL, PROVIDER, Programs, pack_agent, repository};
 use crate::process::{run, tool};
 
 /// The commit of the last release.
@@ -21,28 +20,20 @@ pub fn is_in_history() -> bool {
 /// Builds and returns the programs of the last release. The OpenTofu binary is taken from `today`.
 pub fn programs(today: &Programs) -> Result<Programs> {
     let mut build = tool("nice", &["acceptance/build-earlier", LAST]);
-    let source = run(build.args(PROGRAMS).current_dir(repository()))
-        .context("building the last release")?;
-    let source = PathBuf::from(source.trim_end());
-    let folder = tempfile::Builder::new()
-        .prefix("earlier-")
-        .tempdir_in(today.folder.path())
+    let source =
+        run(build.args(PROGRAMS).current_dir(repository())).context("building the last release")?;
+    let source = Path::new(source.trim_end());
+    let folder = TempDir::with_prefix_in("earlier-", today.folder.path())
         .context("creating a temporary folder")?;
+    let store = folder.path().to_owned();
     let built = PROGRAMS.map(|name| source.join("target/debug").join(name));
-    run(tool("cp", &[]).args(built).arg(folder.path()))?;
-    let packing = source.join("packaging/agent-image");
-    run(tool(
-        &packing.to_string_lossy(),
-        &[AGENT, std::env::consts::ARCH, "agent"],
-    )
-    .current_dir(folder.path()))
-    .context("packing the agent")?;
+    run(tool("cp", &[]).args(built).arg(&store))?;
+    pack_agent(source, &store.join(AGENT), &store.join(AGENT_IMAGES))?;
     Ok(Programs {
-        is_earlier: true,
         tofu: today.tofu.clone(),
         tofu_description: today.tofu_description.clone(),
         folder,
         build: today.build,
-        built: Mutex::new(BTreeSet::from(PROGRAMS)),
+        store,
     })
 }

@@ -1,4 +1,4 @@
-//! Divides the soak among several machines.
+//! Divides a long run among several machines, or into parts that run one after another.
 
 use std::str::FromStr;
 
@@ -6,19 +6,19 @@ use anyhow::{Context as _, Error, Result};
 
 /// One of several shares of a list. `2/8` is the second of eight.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Shard {
+pub struct Shard {
     number: usize,
     count: usize,
 }
 
 impl Shard {
-    pub(super) const WHOLE: Shard = Shard {
+    pub const WHOLE: Shard = Shard {
         number: 1,
         count: 1,
     };
 
     /// Returns this shard's items. The shards take turns, so they get similar shares of a sorted list.
-    pub(super) fn select<T>(self, items: Vec<T>) -> impl Iterator<Item = T> {
+    pub fn select<T>(self, items: Vec<T>) -> impl Iterator<Item = T> {
         items.into_iter().skip(self.number - 1).step_by(self.count)
     }
 }

@@ -17,7 +17,10 @@ use crate::scenarios::agent::site::{Site, quick_agent};
 fn launch(site: &Site, app: &str, member: &str) -> Result<String> {
     let (name, volume) = (format!("{app}-g0"), format!("{app}-data"));
     let volumes = format!("/1.0/storage-pools/{POOL}/volumes/custom?target={member}");
-    site.observer.post(&volumes, &json!({ "name": volume }))?;
+    // An import adopts no volumes, so this one gets the keys that release 0.2.0 wrote.
+    let keys = json!({ "user.homelab-ops.app": app, "user.homelab-ops.project": "default", "user.homelab-ops.volume": "data" });
+    site.observer
+        .post(&volumes, &json!({ "name": volume, "config": keys }))?;
     let container = json!({
         "name": name, "type": "container",
         "source": { "type": "image", "mode": "pull", "protocol": "oci", "server": "http://10.99.0.254:5000", "alias": "tool:v1" },

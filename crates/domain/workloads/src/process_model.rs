@@ -1,13 +1,14 @@
-//! Chooses the process model of an apply.
+//! Chooses the process model that an apply publishes. The model determines whether an OCI container's program starts as
+//! it would under Docker, or with Incus's defaults.
 
 use domain_fleet::store::AppRecord;
 use domain_spec::app::AppSpec;
 use domain_spec::app::oci::ProcessModel;
 
-/// Returns the model with which an apply publishes `spec`, whose image has its digest.
+/// Returns the process model with which an apply publishes `spec`. The image digest of `spec` must be resolved.
 ///
-/// A spec that keeps the workloads of an earlier one keeps its model too. So a repair, a move and a new replica
-/// behave like the workloads that run already.
+/// If `spec` keeps the workloads of an earlier spec, it inherits that spec's model. Repaired, moved and new replicas
+/// then behave like the workloads that are already running.
 pub fn for_apply(spec: &AppSpec, before: &AppRecord) -> ProcessModel {
     let earlier = [before.last_good(), before.spec()].into_iter().flatten();
     ProcessModel::after(spec, earlier.filter(|_| !before.is_destroyed()))

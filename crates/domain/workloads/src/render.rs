@@ -1,4 +1,5 @@
-//! Renders the config, devices and files of one workload. The executor adds only the image and the name.
+//! Renders the config, devices and files of one workload, which is the Incus instance that runs one generation of an
+//! app. The executor adds only the image and the name.
 
 mod agent;
 mod alloy;
@@ -62,11 +63,11 @@ pub struct RenderContext {
     pub stack: Option<domain_spec::stack::StackSpec>,
     /// Whether the fleet had an agent when the revision was published.
     pub has_agent: bool,
-    /// Whether the records of the fleet forbid Incus to start the workload at a boot.
+    /// Whether the fleet's records forbid Incus to start the workload when its member boots.
     pub forbids_autostart: bool,
-    /// `None` leaves the output in the console.
+    /// The id of the workload's kept log. With `None`, the output stays in the Incus console log.
     pub log_id: Option<domain_spec::logs::LogId>,
-    /// The cards of the one workload that is rendered.
+    /// The inputs for this workload's NICs on the LAN and on private networks.
     pub cards: Cards,
 }
 
@@ -161,7 +162,7 @@ pub fn render(
     }
     let name = spec.workload_name(place, generation);
     let secrets = render_context.secrets.for_place(place);
-    // The shares come first, because a file may lie in one.
+    // Render the network shares first, because a declared file may be inside one.
     shares::render(&mut rendered, spec, &name, &secrets, &render_context.target);
     files::declared(&mut rendered, spec, &secrets, &render_context.target);
     if spec.image.is_oci() {

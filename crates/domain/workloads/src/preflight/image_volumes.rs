@@ -1,5 +1,5 @@
-//! Finds the VOLUMEs of an OCI image whose data an app doesn't keep. The plan, the apply and automatic updates all ask
-//! here.
+//! Finds the paths that an OCI image declares as VOLUMEs and whose data the app would lose at an upgrade or a restart.
+//! The plan, the apply and automatic updates all use this check.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,8 @@ use domain_spec::app::mount::is_within;
 use domain_spec::image::config::normalize_volume;
 use domain_spec::value::issue::{Issue, attribute};
 
-/// Ends the warning about a loss that [needs a person](Loss::needs_person). A sync looks for it in the plan.
+/// The last sentence of the warning about a loss that [needs a person](Loss::needs_person). `homelabctl sync` searches
+/// the plan for this text.
 pub const NEEDS_PERSON: &str = "Automatic updates and routine syncs wait until you correct this.";
 
 /// A VOLUME whose data is not kept.
@@ -20,25 +21,27 @@ pub struct Loss {
     cause: Cause,
     /// Whether the app's last good revision has the same loss.
     is_known: bool,
-    /// Whether that revision keeps data anywhere.
+    /// Whether the last good revision has any mount that keeps data.
     had_data: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Cause {
-    /// The path is on the root disk, which each new generation replaces. A part of it may have a mount.
+    /// The path is on the root disk, which each new generation replaces. `part` is a mount point below the path, if
+    /// there is one.
     Unmounted { part: Option<String> },
     /// This version of Incus mounts a tmpfs over the data that the user expects in `mount`.
     Hidden { mount: String, version: String },
 }
 
-/// Returns the losses of `spec`. `before` is the app's last good revision.
+/// Returns the image's VOLUMEs whose data `spec` doesn't keep. `before` is the app's last good revision.
 pub fn losses(spec: &AppSpec, before: Option<&AppSpec>, facts: &Facts) -> Vec<Loss> {
     let Some(config) = &spec.image.config else {
         return Vec::new();
     };
     let known = before.and_then(|before| {
-        // A revision lacks the configuration if the registry didn't answer, or if it is from version 0.1.
+        // A revision lacks the image's configuration if the registry didn't answer, or if homelab 0.1 wrote the
+        // revision.
         let same = (before.image.digest == spec.image.digest).then_some(config);
         let config = before.image.config.as_ref().or(same)?;
         Some(causes(before, &config.volumes, facts))
@@ -66,12 +69,13 @@ pub fn check(spec: &AppSpec, before: Option<&AppSpec>, facts: &Facts) -> Vec<Iss
 }
 
 impl Loss {
-    /// Whether an apply refuses the declaration. An app that already runs like this only gets a warning.
+    /// Whether an apply refuses the declaration. If the last good revision has the same loss, the user only gets a
+    /// warning.
     pub fn is_refused(&self) -> bool {
         matches!(self.cause, Cause::Hidden { .. }) && !self.is_known
     }
 
-    /// Whether a rollout may lose data that the user means to keep, so that only a person may start it.
+    /// Whether a rollout may lose data that the user means to keep. Such a rollout must not start automatically.
     pub fn needs_person(&self) -> bool {
         match self.cause {
             Cause::Hidden { .. } => true,
@@ -131,7 +135,7 @@ pub(super) fn unkept(
 fn causes(spec: &AppSpec, volumes: &BTreeSet<String>, facts: &Facts) -> BTreeMap<String, Cause> {
     let mounts = mounts(spec, facts);
     let cause = |path: String| {
-        // The last one in path order is the nearest.
+        // Find the innermost mount that contains the path. It is the last match in path order.
         let around = mounts.iter().rfind(|(point, _)| is_within(&path, point));
         let mut inside = mounts.iter().filter(|(point, _)| is_within(point, &path));
         let with_data = around

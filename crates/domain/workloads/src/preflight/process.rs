@@ -1,4 +1,4 @@
-//! The plan's warnings about the process of an OCI container.
+//! Builds the plan's warnings about how an OCI container's program runs: as PID 1, or under LXC's init.
 
 use domain_fleet::facts::Facts;
 use domain_fleet::observation::{Observation, Workload};
@@ -73,7 +73,7 @@ fn short_grace(app: &str, is_rollout: bool) -> Issue {
     )
 }
 
-/// Warns that a project which forbids `raw.lxc` keeps the program from being process 1.
+/// Warns that the program can't be PID 1, because the project forbids `raw.lxc`.
 pub fn of_project(spec: &AppSpec, facts: &Facts) -> Option<Issue> {
     (spec.image.is_oci() && facts.forbids_low_level() && spec.workload.process.init != Some(true)).then(|| {
         let project = &facts.project;

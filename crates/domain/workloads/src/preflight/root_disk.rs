@@ -1,4 +1,5 @@
-//! Refuses the changes that a kept root disk can't follow.
+//! Validates an app with a kept root disk, which survives rollouts instead of being recreated from the image. Refuses
+//! the changes that can't be applied to the existing disk, such as a smaller size or another pool.
 
 use domain_fleet::facts::Facts;
 use domain_fleet::observation::{Observation, ObservedVolume};
@@ -9,7 +10,7 @@ use domain_spec::value::issue::{Issue, attribute};
 use crate::render::forbids_volatile;
 use crate::render::root::is_root;
 
-/// Tells the user how to give up a disk and start from the image.
+/// Tells the user how to discard a kept root disk and start again from the image.
 pub const START_AGAIN: &str = "To start again from the image, destroy the app, delete its disk as `homelabctl status` then says, and apply.";
 
 fn issue(summary: String, detail: impl Into<String>) -> Issue {
@@ -23,7 +24,7 @@ fn disk(observation: &Observation) -> Option<&ObservedVolume> {
         .find(|one| one.volume == ROOT_DISK)
 }
 
-/// Checks `spec` against the last declaration that has succeeded.
+/// Validates the change from `before`, the last declaration that was applied successfully, to `spec`.
 pub fn check_change(spec: &AppSpec, before: &AppSpec, observation: &Observation) -> Vec<Issue> {
     let app = &spec.name;
     let Some(disk) = spec.root_disk else {
@@ -69,7 +70,7 @@ pub fn check_change(spec: &AppSpec, before: &AppSpec, observation: &Observation)
     issues
 }
 
-/// Returns the warning of a plan that declares another image for an existing disk.
+/// Warns that a new image has no effect, because the app keeps its existing root disk.
 pub fn unused_image(spec: &AppSpec, before: &AppSpec) -> Option<Issue> {
     (spec.keeps_root_disk() && !before.image.has_same_name(&spec.image)).then(|| {
         Issue::new(
@@ -80,7 +81,8 @@ pub fn unused_image(spec: &AppSpec, before: &AppSpec) -> Option<Issue> {
     })
 }
 
-/// Warns of files that leave the declaration. The image's version of such a file doesn't come back.
+/// Warns that the apply will delete the files that `spec` no longer declares. The image's version of such a file is not
+/// restored.
 pub fn undeclared_files(spec: &AppSpec, before: &AppSpec) -> Option<Issue> {
     let mut gone = before.files.clone();
     gone.retain(|path, file| !file.write_once && !spec.files.contains_key(path));
@@ -125,7 +127,8 @@ pub(super) fn check_cluster(
         .collect()
 }
 
-/// A carrier needs `raw.*` keys, and a copy needs `volatile.*` keys.
+/// Refuses a project that forbids low-level config keys. A carrier (an unbootable instance that only holds a root disk)
+/// needs `raw.*` keys, and a copy of the disk needs `volatile.*` keys.
 fn check_project(spec: &AppSpec, facts: &Facts) -> Option<Issue> {
     let (project, kind) = (&facts.project, spec.workload.kind);
     let instances = match kind {

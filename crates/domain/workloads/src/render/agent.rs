@@ -21,7 +21,7 @@ const SETTINGS: [(&str, &str); 5] = [
     ("boot.autostart", "true"),
     ("boot.autorestart", "true"),
     ("boot.stop.priority", "1000"),
-    // A failover of 14 stacks and apps at once has needed 122 MiB.
+    // A simultaneous failover of 14 stacks and apps was measured at 122 MiB.
     ("limits.memory", "256MiB"),
     ("limits.processes", "64"),
 ];

@@ -1,4 +1,5 @@
-//! The keys that keep Incus from starting a workload at a boot.
+//! Builds the config keys that stop Incus from starting a workload when its member boots, so that the agent starts it
+//! instead.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +9,8 @@ use domain_spec::app::device::is_true;
 
 pub const AUTOSTART: &str = "boot.autostart";
 
-/// Returns the keys of a workload that the agent starts. Empty if the user has turned the autostart off.
+/// Returns the config keys that leave the start at boot to the agent. Returns none if the user has turned
+/// `boot.autostart` off.
 pub fn keys(spec: &AppSpec) -> BTreeMap<String, String> {
     let is_off = spec
         .workload

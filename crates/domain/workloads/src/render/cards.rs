@@ -1,4 +1,5 @@
-//! Renders the cards on the LAN and on private networks, with their hooks.
+//! Renders a workload's cards (NICs) on the LAN and on private networks, and the LXC hooks that set them up. A private
+//! network spans all members.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
@@ -17,13 +18,13 @@ use crate::networking::shared::NAME_SERVERS;
 use crate::networking::tunnels::{self, Tunnels};
 use crate::networking::uplink::Uplink;
 
-/// What the cards of one workload depend on, besides its spec.
+/// The inputs for rendering one workload's cards, other than its spec.
 #[derive(Debug, Clone, Default)]
 pub struct Cards {
     pub private: Vec<PrivateCard>,
     /// The addresses of all members.
     pub members: BTreeSet<Ipv4Addr>,
-    /// The uplink of the workload's member.
+    /// The interface through which the workload's member reaches the LAN.
     pub uplink: Option<Uplink>,
 }
 
@@ -50,12 +51,14 @@ pub(super) fn render(rendered: &mut Rendered, spec: &AppSpec, cards: &Cards, tar
     }
 }
 
-/// Each card gets a new MAC address. A member that guards the old one would drop the new workload's frames too.
+/// Adds a card for each private network, and returns the hooks for them. Each card gets a new MAC address, because a
+/// member that filters the old address would drop the new workload's frames too.
 fn private(rendered: &mut Rendered, spec: &AppSpec, cards: &Cards) -> [Hook; 2] {
     let mut announced = Vec::new();
     for (index, card) in cards.private.iter().enumerate() {
         let name = format!("{PRIVATE_INTERFACE}{index}");
-        // With a prefix, Incus skips DHCP. It accepts one only for an OCI container.
+        // If the address has a prefix length, Incus skips DHCP. Incus accepts a prefix length only for an OCI
+        // container.
         let address = if spec.image.is_oci() {
             card.address.to_string()
         } else {
@@ -140,7 +143,7 @@ fn lan(rendered: &mut Rendered, spec: &AppSpec, lan: &Lan, uplink: &Uplink) {
 }
 
 fn lan_hooks(spec: &AppSpec, lan: &Lan, uplink: &Uplink) -> [Hook; 2] {
-    // Most LANs have no DHCPv6, for which each start would wait five seconds. SLAAC needs no client.
+    // Skip DHCPv6: most LANs have none, and each start would wait five seconds for it. SLAAC needs no client.
     let configure = Hook::new(Event::PreStart)
         .set("name", spec.hostname().unwrap_or_default())
         .set("versions", if lan.address.is_some() { "4 6" } else { "6" })

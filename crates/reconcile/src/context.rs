@@ -22,8 +22,8 @@ pub struct Context {
     pub cluster: Cluster,
     pub actor: Actor,
     pub deadline: Deadline,
-    /// What a new virtual machine must show before its promotion. Only a strict apply sets it, so that it fails no repair
-    /// and no failover.
+    /// What the guest of a new virtual machine must provide before the machine gets the traffic. Only a strict apply
+    /// sets this, so these checks can't fail a repair or a failover.
     pub guest: Expectations,
 }
 

@@ -1,4 +1,4 @@
-//! Reads what `domain_automation::doctor` checks. It changes nothing.
+//! Collects the cluster state that the checks in `domain_automation::doctor` evaluate. It changes nothing.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -139,7 +139,8 @@ async fn bridges(cluster: &Cluster) -> Result<Vec<ManagedBridge>, Error> {
         .collect())
 }
 
-/// Leaves out the apps with a workload that doesn't run, which `status` reports.
+/// Finds the apps with a service endpoint that doesn't answer. Skips apps with a workload that isn't running, because
+/// `status` reports those.
 async fn silent_endpoints(snapshot: &Snapshot) -> BTreeMap<String, SilentEndpoint> {
     let running = snapshot.service_states.iter().filter(|(app, _)| {
         snapshot

@@ -66,7 +66,7 @@ fn summaries(issues: &[Issue]) -> String {
     summaries.join("; ")
 }
 
-/// Lists each issue with its advice, one in a line.
+/// Lists each issue with its advice, one per line.
 pub(crate) fn describe_issues(issues: &[Issue]) -> String {
     let line = |one: &Issue| format!("{}. {}", one.summary, one.detail);
     Vec::from_iter(issues.iter().map(line)).join("\n")

@@ -84,7 +84,8 @@ impl ProbeRoute {
 }
 
 impl ProbeTarget {
-    /// Returns the target for an instance that is no workload. It suits the checks that go through Incus.
+    /// Returns the target for an instance that is not a workload. It only supports checks that go through the Incus
+    /// API.
     pub(crate) fn of_instance(spec: &AppSpec, instance: instance::Instance) -> Self {
         let container = Container::of(
             &instance.expanded_config.unwrap_or_default(),
@@ -98,7 +99,7 @@ impl ProbeTarget {
         }
     }
 
-    /// Returns a target that suits only commands.
+    /// Returns a target that only supports running commands.
     pub(crate) fn for_exec(name: &str, exec: ExecOptions) -> Self {
         Self {
             name: name.to_owned(),
@@ -107,7 +108,7 @@ impl ProbeTarget {
         }
     }
 
-    /// Lets Incus make the connections.
+    /// Makes Incus open the check's connections from inside the workload.
     pub(crate) fn inside(self) -> Self {
         Self {
             is_from_inside: true,
@@ -157,7 +158,7 @@ pub(crate) async fn probe(
         return Some(Probe::Unhealthy(why));
     }
     match check {
-        // Only a restore of an older image leaves `Check::Image` without a HEALTHCHECK to run.
+        // Only after a restore of an older image can `Check::Image` lack a HEALTHCHECK to run.
         Check::Running {} | Check::Image {} => {
             let seen = running(cluster, target).await?;
             Some(seen.map_or_else(Probe::Unhealthy, |_| Probe::Healthy))

@@ -28,7 +28,7 @@ impl<T> Default for SingleFlight<T> {
 }
 
 impl<T> SingleFlight<T> {
-    /// Returns the last response, unless that has failed.
+    /// Returns the last response, or `None` if no request has finished or the last one failed.
     pub(crate) async fn last(&self) -> Option<Arc<T>> {
         self.last.lock().await.1.clone()
     }

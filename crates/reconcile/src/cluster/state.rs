@@ -1,4 +1,5 @@
-//! Holds one value of each type, so that a `Cluster` carries the caches and locks of features that it doesn't know.
+//! A type map: it holds one value of each type. It lets a `Cluster` carry the caches and locks of other modules without
+//! depending on their types.
 
 use std::any::Any;
 use std::sync::OnceLock;

@@ -1,4 +1,5 @@
-//! What a change needs to know if the acting agent makes it.
+//! The extra context that a change has when the acting agent makes it. The acting agent is the elected leader, and the
+//! only agent that changes apps.
 
 use crate::context::Context;
 use crate::context::nic::Nic;
@@ -23,9 +24,9 @@ pub struct Acting {
     pub nic: Arc<Nic>,
     /// The proxy devices that the health checks of a rollout use where the NIC doesn't work.
     pub tunnels: Arc<Tunnels>,
-    /// Lets one machine join at a time.
+    /// Ensures that only one machine joins at a time.
     pub member_changes: Arc<Changes>,
-    /// Asks the voters of a network lease.
+    /// Polls the agents that vote on renewing a network lease.
     pub polls: crate::network_lease::Polls,
     pub outcomes: watch::Sender<Outcomes>,
 }

@@ -139,7 +139,8 @@ impl<'a> Fence<'a> {
         })
     }
 
-    /// While Incus copies a root disk to another member, it refuses to start, stop or change the instance.
+    /// Whether to wait and retry. While Incus copies a root disk to another member, it refuses to start, stop or change
+    /// the instance.
     fn may_wait_for_copy(&self, error: &incus::Error) -> bool {
         error.is_instance_migrating() && !self.context.deadline.is_expired()
     }

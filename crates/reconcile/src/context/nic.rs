@@ -1,4 +1,5 @@
-//! The state of the agent's NIC on its own bridge. Tells a failure of a workload from a failure of the way to it.
+//! Tracks the state of the NIC that connects the agent to its own bridge. Also determines whether a connection failed
+//! because of the workload or because of the network path to it.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -15,8 +16,8 @@ use crate::context::dialer::UNASSIGNED_PORT;
 /// A kernel on the same machine or LAN refuses a connection within this time.
 const REFUSAL_TIME: Duration = Duration::from_millis(250);
 
-/// How long the agent remembers that a firewall rejects nothing, and that it rejects connections. The second time is
-/// longer, because the kernel limits its rejections and so hides some of them.
+/// How long the agent caches the result of a firewall probe: first for "doesn't reject", then for "rejects". The second
+/// is longer, because the kernel rate-limits rejections, so a probe can miss one.
 const FIREWALL_TTL: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(60)];
 
 /// How long a rollout uses a tunnel for an address that the NIC has not reached.
@@ -66,8 +67,8 @@ impl Nic {
         *self.has_dns.borrow()
     }
 
-    /// Waits until the agent has set up its network and DNS, so that the first request to a server doesn't fail for that
-    /// reason. Gives up after a while, so that a lasting lack shows as the error of the request.
+    /// Waits until the agent has set up its network and DNS, so that the first request to a server doesn't fail for
+    /// that reason. Gives up after a timeout, so that the request's own error reports a network that stays down.
     pub async fn wait_for_dns(&self) {
         let _ = tokio::time::timeout(
             SETUP_TIME,
@@ -101,8 +102,9 @@ impl Nic {
         has_answered && !self.is_rejected(address).await
     }
 
-    /// Whether a firewall answers in place of the machines near `address`. To a client, its rejection looks like a closed
-    /// port. So this connects to the network's own address, which no machine has.
+    /// Whether a firewall rejects connections to the /24 network of `address`. To a client, a rejection looks like a
+    /// closed port. So this connects to the network's base address, which no machine has: only a firewall can refuse
+    /// that.
     pub(crate) async fn is_rejected(&self, address: IpAddr) -> bool {
         let IpAddr::V4(address) = address else {
             return false;

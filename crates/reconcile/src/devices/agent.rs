@@ -31,8 +31,8 @@ pub async fn remove(
     Ok(())
 }
 
-/// Removes the devices that a stopped agent has added to itself. Incus doesn't start a container if the parent
-/// interface of one of its NICs is gone, and the agent adds the devices again.
+/// Removes the devices that a stopped agent has added to itself, because Incus doesn't start a container if the parent
+/// interface of one of its NICs is gone. The agent adds the devices again once it runs.
 pub(crate) async fn remove_before_start(fence: &Fence<'_>, agent: &str) -> Result<(), Error> {
     if let Some(request) = removal(fence.cluster(), agent, is_runtime_device).await? {
         fence.finish(request).await?;

@@ -9,7 +9,7 @@ use domain_workloads::rollout::{Conflict, Failure};
 pub enum RolloutError {
     #[error(transparent)]
     UnknownUser(domain_spec::app::oci::UnknownName),
-    /// A share has kept a workload from starting.
+    /// A share has prevented a workload from starting.
     #[error("{0}")]
     Share(String),
     /// A rollout failed. The old workloads keep serving.

@@ -33,7 +33,7 @@ pub enum StoreError {
     /// Another operation must end first, and nothing was changed.
     #[error("{}", .0.refusal())]
     Busy(domain_fleet::operation::Operation),
-    /// Another operation has begun during a copy or a backup, which the agent repeats.
+    /// Another operation has interrupted a copy or a backup. The agent retries the copy or backup.
     #[error("{0}")]
     Disturbed(String),
     /// A document in the fleet project cannot be read.

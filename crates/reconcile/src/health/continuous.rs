@@ -24,7 +24,7 @@ const MAX_CONNECTIONS: usize = 256;
 const MAX_COMMANDS: usize = 16;
 const MAX_STATE_READS: usize = 4;
 
-/// A failing check reads the workload's address again before its third failure, and then once in this many failures.
+/// A failing check refreshes the workload's cached address before its third failure, and then every this many failures.
 const ADDRESS_REFRESH: u32 = 30;
 
 const NO_ANSWER: &str = "Incus did not answer";
@@ -38,13 +38,13 @@ pub struct Checker {
     state_reads: Semaphore,
 }
 
-/// What one check of one run of a workload remembers.
+/// The state that a check keeps between executions, until the workload restarts.
 #[derive(Debug, Default)]
 pub struct CheckState {
     /// The address, or why the workload has none.
     address: Option<Result<SocketAddr, String>>,
     failures: u32,
-    /// Whether the check has passed in this run of the workload, so that the way to it was open.
+    /// Whether the check has passed since the workload started, which proves that the network path to it worked.
     has_passed: bool,
 }
 
@@ -100,7 +100,7 @@ impl Checker {
                 let probe = Box::pin(heartbeat::file(&self.cluster, &probed, path)).await;
                 match probe {
                     Some(probe) => outcome(probe),
-                    // The answer about a file has no body, and so no reason.
+                    // The file API's response has no body that could explain the error, so probe incus-agent.
                     None if declared.has_own_kernel
                         && guest::is_silent(&self.cluster, &probed.name).await =>
                     {
@@ -190,7 +190,7 @@ impl Checker {
         }
     }
 
-    /// Connects through each port. A program need not listen on all ports of its service, but on at least one.
+    /// Connects to each forwarded port. The program must listen on at least one port of its service, but not on all.
     async fn endpoint(&self, workload: &str, ports: &[ForwardedPort]) -> Outcome {
         if let Some(why) = self.nic.error() {
             return Outcome::Unknown(why);

@@ -1,4 +1,5 @@
-//! Asks incus-agent in a virtual machine for its mounts. `domain_workloads::guest` compares them with the declaration.
+//! Reads the mounts of a virtual machine through incus-agent. `domain_workloads::guest` compares them with the
+//! declaration.
 
 use core::time::Duration;
 
@@ -16,10 +17,10 @@ pub(super) const SILENT: &str = "incus-agent in the virtual machine doesn't answ
 
 const READ_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// How long incus-agent may still need after the guest has passed its check.
+/// How long to wait for incus-agent after the guest has passed its health check.
 const START_TIME: Duration = Duration::from_secs(15);
 
-/// Returns `None` if Incus did not answer.
+/// Reads the guest's mount table. Returns `None` if Incus did not answer.
 async fn read(cluster: &Cluster, workload: &str) -> Option<Guest> {
     let command = Command {
         command: vec!["cat".to_owned(), "/proc/mounts".to_owned()],
@@ -43,7 +44,7 @@ pub(super) async fn is_silent(cluster: &Cluster, workload: &str) -> bool {
     read(cluster, workload).await == Some(Guest::Silent)
 }
 
-/// Passes a guest that meets all expectations. Returns `None` if Incus did not answer.
+/// Reports the guest as healthy if it meets all expectations. Returns `None` if Incus did not answer.
 pub(crate) async fn probe(
     cluster: &Cluster,
     workload: &str,
@@ -57,7 +58,8 @@ pub(crate) async fn probe(
     )
 }
 
-/// Returns what the guest of a healthy virtual machine lacks; `None` if Incus did not answer.
+/// Returns a warning for each expectation that the guest of a healthy virtual machine doesn't meet. Returns `None` if
+/// Incus did not answer.
 pub async fn warnings(
     cluster: &Cluster,
     spec: &AppSpec,

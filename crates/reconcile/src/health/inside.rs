@@ -1,5 +1,5 @@
-//! The HTTP and TCP checks that Incus makes from inside a workload. The provider and the agents may not reach one that is
-//! isolated, on the LAN or behind a VPN.
+//! The HTTP and TCP checks for which Incus connects from inside a workload. They are needed because the provider and
+//! the agents may have no route to a workload that is isolated, on the LAN or behind a VPN.
 
 use std::net::SocketAddr;
 
@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use super::network::{describe_error, judge};
 use crate::cluster::Cluster;
 
-/// Sends a GET for `path`, or without one only connects. Returns `None` if Incus did not answer.
+/// Sends a GET for `path`. If `path` is `None`, only connects. Returns `None` if Incus did not answer.
 pub(super) async fn check(
     cluster: &Cluster,
     (workload, address): (&str, SocketAddr),
@@ -46,7 +46,7 @@ pub(super) async fn connect(
         Ok(stream) => Some(Ok(stream)),
         Err(error) => {
             error.status()?;
-            // Incus wraps the cause in the errors of its own programs.
+            // Strip the prefixes that Incus's own programs add to the cause.
             let text = error.to_string();
             Some(Err(match text.split_once("dial tcp ") {
                 Some((_, cause)) => format!("connecting to {cause}"),

@@ -1,4 +1,5 @@
-//! Checks that a card on the LAN has an address from DHCP, and notes it, so that the list of instances shows it.
+//! Checks that a workload's NIC on the LAN has an address from DHCP. Stores the address in the instance's config keys,
+//! so that it appears in the list of instances.
 
 use std::net::IpAddr;
 
@@ -9,7 +10,7 @@ use super::{ProbeTarget, running};
 use crate::cluster::Cluster;
 use crate::network_lease::patch;
 
-/// Passes a workload that needs no lease. Returns `None` if Incus did not answer.
+/// Succeeds at once if the workload needs no DHCP lease. Returns `None` if Incus did not answer.
 pub(super) async fn check_lease(
     cluster: &Cluster,
     target: &ProbeTarget,

@@ -13,7 +13,7 @@ use crate::cluster::Cluster;
 /// The time that Incus gets to start a command, or to report its end.
 const LATENCY: Duration = Duration::from_secs(2);
 
-/// The variable that marks all processes of one check.
+/// The environment variable that marks all processes of one check.
 const MARK: &str = "HOMELAB_CHECK";
 
 /// Kills the processes whose environment has `$0`. It spares the command itself, which then reaps its children.

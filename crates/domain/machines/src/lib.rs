@@ -1,4 +1,5 @@
-//! Decides about the machines of a cluster: addresses, install seeds, joins, removals and trusted certificates.
+//! The decision logic for the machines of a cluster: their addresses, their seeds (the files that IncusOS reads at
+//! first boot), joins, removals and trusted certificates.
 
 pub mod install;
 pub mod member;

@@ -1,6 +1,8 @@
-//! Decides how a machine joins the cluster, is kept as declared, and is removed. The caller observes the cluster, gets
-//! one step from [`decide`] or [`removal`], executes it and observes again. This file finds
-//! the conflicting settings that the data source `homelab_cluster` shows.
+//! Decides how a machine joins the cluster, how it is kept in line with its configuration, and how it is removed. The
+//! caller observes the cluster, gets one step from [`decide`] or [`removal`], executes it and observes again.
+//!
+//! This file itself finds the Incus server settings that conflict with the declared state. The data source
+//! `homelab_cluster` shows them.
 
 pub mod claim;
 pub mod decide;

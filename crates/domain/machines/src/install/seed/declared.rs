@@ -1,4 +1,5 @@
-//! The configuration of a `homelab_seed`, not validated yet, and the keys that the provider generates for it.
+//! The configuration of a `homelab_seed`, not validated yet, and the keys that the provider generates for it. A seed is
+//! the set of files that IncusOS reads when a machine first starts.
 
 use std::collections::BTreeMap;
 

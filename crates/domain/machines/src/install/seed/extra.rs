@@ -1,5 +1,6 @@
-//! Validates and normalises `extra_files` against the schema of the IncusOS release. A field outside the schema is an
-//! error, because IncusOS would reject the whole file. If the seed is on an external medium, IncusOS reports no error.
+//! Validates and normalises `extra_files`, the seed files that the user writes as JSON, against the schema of the
+//! IncusOS release. A field outside the schema is an error, because IncusOS would reject the whole file. If the seed is
+//! on an external medium, IncusOS does so without reporting an error.
 
 mod fields;
 pub(super) mod network;

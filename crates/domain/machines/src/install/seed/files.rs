@@ -1,5 +1,6 @@
-//! Renders a seed's files as JSON, which IncusOS parses unambiguously. The field order is fixed. Each file has its own
-//! struct. Fields that must never be in a seed, such as a join token, don't exist in these structs.
+//! Renders a seed: the files that IncusOS reads when a machine first starts. The files are JSON, which IncusOS parses
+//! unambiguously, and their field order is fixed. Each file has its own struct. Fields that must never be in a seed,
+//! such as a join token, don't exist in these structs.
 
 mod applications;
 mod extra_files;

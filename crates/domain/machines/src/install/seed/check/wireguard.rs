@@ -1,4 +1,5 @@
-//! Validates a seed's WireGuard overlay: the subnet, the machine's address, and the hub's endpoint and key.
+//! Validates the WireGuard overlay in a seed, the files that IncusOS reads at first boot. Checks the subnet, the
+//! machine's address, and the endpoint and key of the hub, which is the peer that all machines connect to.
 
 use core::net::{Ipv4Addr, Ipv6Addr};
 

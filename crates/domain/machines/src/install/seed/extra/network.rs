@@ -1,5 +1,5 @@
-//! Checks the rules that span several fields of the extra file `network`. Breaking one can leave the machine without a
-//! network at first boot.
+//! Checks the rules that span several fields of the file `network` in a seed's `extra_files`. A file that breaks such a
+//! rule can leave the machine without a network at first boot.
 
 use core::net::IpAddr;
 

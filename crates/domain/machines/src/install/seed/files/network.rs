@@ -61,8 +61,9 @@ struct Interface {
     /// Always `management` and `cluster`. Without roles, IncusOS would also send cluster traffic over WireGuard. The
     /// role `instances` is left out, because it creates an Incus network that every joining machine would need too.
     roles: [&'static str; 2],
-    /// Always "no". Otherwise a NIC without a link stops the boot for good, such as when a switch starts slowly after a
-    /// power cut. The first boot still waits for the network, because IncusOS retries a DNS lookup until it succeeds.
+    /// Always "no". Otherwise a NIC without a link blocks the boot permanently, such as when a switch starts slowly
+    /// after a power cut. The first boot still waits for the network, because IncusOS retries a DNS lookup until it
+    /// succeeds.
     required_for_online: &'static str,
 }
 
@@ -92,7 +93,8 @@ struct Peer {
     persistent_keepalive: u64,
 }
 
-/// Extracts the WireGuard private key from a rendered `network.json`, the only place that stores it. Secret.
+/// Extracts the WireGuard private key from a rendered `network.json`, the only place that stores it. The result is a
+/// secret.
 pub fn tunnel_key(network_file: &str) -> Option<String> {
     let file: serde_json::Value = serde_json::from_str(network_file).ok()?;
     let key = file["wireguard"][0]["private_key"].as_str();

@@ -1,5 +1,6 @@
-//! Renders `operations-center.json` or `migration-manager.json` with the break-glass certificate. These applications
-//! run instead of Incus, ignore `incus.json`, and allow no login without a trusted certificate.
+//! Renders `operations-center.json` or `migration-manager.json` with the break-glass certificate, the operator's client
+//! certificate for emergency access. These IncusOS applications run instead of Incus, ignore `incus.json`, and allow no
+//! login without a trusted certificate.
 
 use std::collections::BTreeMap;
 

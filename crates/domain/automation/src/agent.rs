@@ -1,6 +1,7 @@
-//! The agent's decisions in one pass over the fleet: whether this agent acts, and which task each app needs.
+//! The agent's decisions in one pass (one iteration of its control loop): whether this agent is the acting agent, the
+//! only one that changes apps, and which task each app needs.
 //!
-//! The crate `agent` reads the cluster, calls [`Agent::pass`], and carries out the answer with `reconcile`.
+//! The crate `agent` reads the cluster, calls [`Agent::pass`], and executes the result with `reconcile`.
 
 mod boot;
 pub mod delays;
@@ -54,15 +55,15 @@ use timers::Timers;
 /// The time between two passes while the cluster cannot be read or a member does not answer.
 pub const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The time between two passes while a member is silent, and not yet listed as Offline.
+/// The time between two passes while a member doesn't answer, but Incus doesn't list it as Offline yet.
 const OUTAGE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A read that takes this long proves no failure of a member or a process, because the database leader may have changed
-/// meanwhile, and because the others are slow too.
+/// The agent doesn't count a read that takes this long as evidence that a member or a process has failed. The database
+/// leader may have changed during the read, and the other members and processes are slow too.
 pub const SLOW_READ: Duration = Duration::from_secs(5);
 
-/// The agent gives a read up after this time. With the pause between two heartbeats, that makes the 90 s after which
-/// it loses its role.
+/// The timeout of a read. Added to the interval between two heartbeats, it gives the 90 s after which the acting agent
+/// loses its role.
 pub const READ_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The state that an agent keeps between passes. Losing it only delays the agent's actions.
@@ -71,14 +72,14 @@ pub struct Agent {
     /// The name of the instance in which the agent runs.
     instance: String,
     timers: Timers,
-    /// The timers of failures and takeovers. Their clock stands still during slow reads.
+    /// The timers that detect failures and trigger takeovers. Their clock is paused during slow reads.
     evidence: Timers,
     /// The uptime at the end of the last read.
     read_at: Duration,
     /// Whether the read of this pass was slow.
     is_slow: bool,
     running: Running,
-    /// Whether the last pass has held a due task back.
+    /// Whether the last pass postponed a task that was due.
     has_waiting_tasks: bool,
     /// The members that were not Online in the last complete read.
     away: BTreeSet<String>,
@@ -123,14 +124,16 @@ pub struct Pass {
     pub orders: BTreeMap<TaskKey, Order>,
     /// The names of the profiles that are no longer needed, such as an expired hold.
     pub expired: Vec<String>,
-    /// Whether apps are down after a boot or in a failover. The reads for the status page wait meanwhile.
+    /// Whether apps are down after a boot or during a failover. The agent postpones the reads for the status page while
+    /// they are.
     pub is_recovering: bool,
     /// The longest time until the next pass.
     pub wait: Duration,
 }
 
 impl Pass {
-    /// Whether a restart of this agent would fail a rollout. A repair, such as on a new member, changes no revision.
+    /// Whether restarting this agent would fail a rollout of the agent app. This includes repairs, such as on a new
+    /// member, which publish no new revision.
     pub fn is_rolling_out(&self, view: &FleetView<'_>) -> bool {
         let Self { app, own, .. } = self;
         let slot = view
@@ -173,7 +176,7 @@ impl Agent {
         self.schedule = Schedule::default();
     }
 
-    /// Notes a read that has timed out. It changes as little as a slow one.
+    /// Records a read that timed out. As with a slow read, its duration doesn't count as evidence of a failure.
     pub fn skip_read(&mut self, uptime: Duration) {
         self.read_at = uptime;
     }
@@ -251,7 +254,8 @@ impl Agent {
             };
             self.admit(view, &mut orders, took, uptime);
             expired = self.expired(view);
-            // The lists of a slow read show different moments. A new fence would seem to have outlasted its outage.
+            // A slow read combines lists from different moments, so a new fence record could look as if its outage were
+            // already over.
             expired.retain(|_| !self.is_slow);
         }
         Ok(Pass {

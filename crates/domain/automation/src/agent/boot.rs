@@ -1,7 +1,7 @@
-//! Finds the workloads that the agent starts after a boot of their member, in place of Incus.
+//! Finds the workloads that the agent, rather than Incus's autostart, starts after their member boots.
 //!
-//! A boot is no crash. These workloads need no rollout, no record and no trial, as if Incus had started them.
-//! If a start fails, a rollout takes over and reports the cause.
+//! A boot doesn't count as a crash. As if Incus had started them, these workloads need no rollout, record or trial. If
+//! a start fails, a rollout takes over and reports the cause.
 
 use domain_fleet::observation::{Observation, Workload};
 use domain_fleet::store::rollout_record::StopCause;
@@ -20,7 +20,7 @@ impl Agent {
         record: &AppRecord,
         observation: &'a Observation,
     ) -> Vec<&'a Workload> {
-        // A share and the network of another app need steps around the start.
+        // An app that mounts a share or uses another app's network needs more steps than a plain start.
         let is_plain = record.progress() == Progress::Done
             && !record.must_stay_off()
             && record.network_of().is_none()

@@ -1,4 +1,4 @@
-//! Decides how long the agent waits before it repeats a task or a failed read.
+//! Decides how long the agent waits before it reruns a task or retries a failed read.
 
 use core::time::Duration;
 
@@ -14,10 +14,10 @@ use crate::reboot;
 /// The pause after a task whose record says when it is due again.
 const SHORT_PAUSE: Duration = Duration::from_secs(1);
 
-/// A longer pause would delay the repairs after Incus has elected a new database leader.
+/// The longest pause after a slow read. A longer one would delay repairs after Incus elects a new database leader.
 const MAX_READ_PAUSE: Duration = Duration::from_secs(10);
 
-/// What follows the end of a task.
+/// When a task runs again after it ends.
 #[derive(Debug, Clone, Copy)]
 pub struct Requeue {
     pub on_success: Action,
@@ -25,12 +25,12 @@ pub struct Requeue {
 }
 
 impl Task {
-    /// `backoff` is the task's delay, which grows with each run.
+    /// Returns when to run this task again. `backoff` is the task's current delay, which grows with each run.
     pub fn requeue(&self, backoff: Duration) -> Requeue {
         let always = |delay| (Some(delay), delay);
         let (on_success, on_failure) = match self {
             Self::Note { .. } => (None, backoff),
-            // A rollout follows a start that has failed.
+            // If the start fails, a rollout takes over at once.
             Self::Start { .. } => (None, Duration::ZERO),
             // These wait after a success too, so that a crashing workload isn't restarted in a loop.
             Self::Resume { .. } | Self::Move { .. } | Self::Join(_) => always(backoff),
@@ -41,7 +41,7 @@ impl Task {
             }
             | Self::LookUp(_)
             | Self::Run(_) => (Some(SHORT_PAUSE), backoff),
-            // The records have the retry delays of copies, backups and updates.
+            // Copies, backups and updates keep their retry delays in their own records.
             Self::Protect { .. } | Self::Update { .. } => (Some(SHORT_PAUSE), RETRY_INTERVAL),
             Self::SetAutostart(_)
             | Self::ContinueReboot
@@ -76,8 +76,8 @@ impl Pause {
         }
     }
 
-    /// Returns the pause after a pass whose read `took` this time, so that a burst of events leaves Incus time for the
-    /// work. The first slow read is repeated at once, because it may only have waited for a dead member.
+    /// Returns the pause after a pass whose read lasted `took`. The minimum keeps a burst of events from occupying
+    /// Incus with reads. The first slow read is retried at once, because it may only have waited for a dead member.
     pub fn after_pass(took: Duration, wait: Duration, slow_reads: u32) -> Self {
         match slow_reads {
             0 => Self {
@@ -94,7 +94,8 @@ impl Pause {
         Self::up_to(RETRY_INTERVAL.min(SHORT_PAUSE * failures))
     }
 
-    /// Each early read makes an overloaded member slower.
+    /// Returns an exponential backoff that events can't shorten, because every extra read slows an overloaded member
+    /// further.
     pub fn after_slow_read(failures: u32) -> Self {
         let time =
             MAX_READ_PAUSE.min(SHORT_PAUSE * 2_u32.saturating_pow(failures.saturating_sub(1)));

@@ -1,4 +1,4 @@
-//! Lists what ends with the agents, for the plan that destroys them.
+//! Lists the features that stop working without agents, for the plan that destroys the agent app.
 
 use domain_fleet::store::Fleet;
 

@@ -1,6 +1,6 @@
-//! Decides how to notice that a member's nftables rules were flushed, and how to load them again.
+//! Detects that a member's nftables rules were flushed, and decides how to reload them.
 //!
-//! Incus has no request that lists the rules. So [`probe`] judges them by what happens to a packet.
+//! The Incus API can't list the rules, so [`probe`] sends a packet and infers their state from the reply.
 
 pub mod probe;
 pub mod reload;
@@ -11,7 +11,7 @@ use core::time::Duration;
 
 use domain_fleet::health::firewall::{Firewall, Rules};
 
-/// The pause after a restart that has not helped.
+/// The delay before the agent restarts itself again, if the last restart didn't restore the rules.
 const RETRY_INTERVAL: Duration = Duration::from_secs(600);
 
 /// The pause after the first reload. It doubles without a limit, because each reload disturbs the bridges.
@@ -19,12 +19,13 @@ const FIRST_RETRY: Duration = Duration::from_secs(20);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Repair {
-    /// The agent's start hook loads the isolation.
+    /// Restart the agent, so that its start hook loads the isolation rules.
     RestartAgent,
     ReloadIncusRules,
 }
 
-/// What an agent remembers until it restarts. It keeps a repair that doesn't help from running in a loop.
+/// The state of the firewall repairs, kept in memory until the agent restarts. It keeps an ineffective repair from
+/// running in a loop.
 #[derive(Debug, Default)]
 pub struct Repairs {
     had_isolation: bool,
@@ -40,7 +41,7 @@ impl Repairs {
         self.has_new_hook = true;
     }
 
-    /// Takes in each probe, also while the agent is on hold.
+    /// Records the result of a probe. Call it for every probe, even while the agent is on hold.
     pub fn observe(&mut self, found: Firewall) {
         self.had_isolation |= found.isolation == Rules::Loaded;
         if found.incus == Rules::Loaded {
@@ -48,11 +49,13 @@ impl Repairs {
         }
     }
 
-    /// `may_restart` says that the agent has its hook, and that a restart fails no rollout.
+    /// Returns the repair to run now, if any. `may_restart` means that the agent has its start hook, and that a restart
+    /// would fail no rollout.
     pub fn next(&mut self, found: Firewall, may_restart: bool, uptime: Duration) -> Option<Repair> {
         let needs_restart = match found.isolation {
             Rules::Missing => self.had_isolation || self.has_new_hook || uptime >= RETRY_INTERVAL,
-            // A workload that has started since the flush has loaded the table for its own stack only.
+            // Isolation can look loaded after a flush: a workload that has started since then loads the table, but only
+            // for its own stack.
             Rules::Loaded | Rules::Unknown => self.had_incus_rules && found.incus == Rules::Missing,
         };
         if needs_restart && may_restart {

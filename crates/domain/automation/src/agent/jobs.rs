@@ -1,4 +1,5 @@
-//! Chooses what the acting agent does for each `homelab_job`: it begins the scheduled runs, and follows abandoned ones.
+//! Chooses the acting agent's task for each `homelab_job`. The agent starts scheduled runs, and takes over runs whose
+//! process has ended.
 
 use domain_fleet::job::{JobRecord, step};
 use domain_fleet::view::FleetView;
@@ -16,7 +17,7 @@ impl Agent {
                 view.jobs.contains_key(name.as_str()) && job.unread.is_none()
             });
         let order = |(name, job): (&String, &JobRecord)| {
-            // Each run that ends resets the delay after failures.
+            // The version changes whenever a run ends, which resets the task's backoff.
             let version = job.runs.last.as_ref().map_or(0, |run| run.number);
             let task = self
                 .has_work(view, name, job)

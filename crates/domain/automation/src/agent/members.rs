@@ -1,4 +1,4 @@
-//! Decides which members have failed, and on which members the agent changes nothing.
+//! Decides which cluster members have failed, and on which members the agent must not change anything.
 
 use core::time::Duration;
 
@@ -20,10 +20,11 @@ const OFFLINE_TIME: Duration = Duration::from_secs(30);
 /// change if they moved.
 const REBOOT_TIME: Duration = Duration::from_secs(600);
 
-/// How long the agent leaves a new member to the apply that joins it. A workload there would block its storage settings.
+/// How long the agent stays off a new member, so that the apply that joins it can finish. A workload on the member
+/// would block changes to its storage settings.
 const SETUP_TIME: Duration = Duration::from_secs(180);
 
-/// Whether an apply may still be setting `member` up. Incus lists it before its entry is published.
+/// Whether an apply may still be setting up `member`. Incus lists a new member before the apply publishes its entry.
 fn may_be_joining(view: &FleetView<'_>, agents: &Observation, member: &Member) -> bool {
     let mut created = view.fleet.members.iter();
     let is_here = |one: &Workload| one.member.as_ref() == Some(&member.name);

@@ -1,4 +1,5 @@
-//! Chooses the acting agent's tasks that fail a unit over, or continue its move. A unit has one such task at a time.
+//! Chooses the acting agent's tasks that fail over a unit or resume its move. A unit is what moves as a whole: an app,
+//! or a stack with its apps. It has one such task at a time.
 
 use domain_fleet::observation::Status;
 use domain_fleet::operation::{self, Admission, Kind, Target};
@@ -58,8 +59,8 @@ impl Agent {
         units.into_iter().map(order).collect()
     }
 
-    /// Whether a person has confirmed the member's outage, or its lease may have ended. A member that has announced its
-    /// shutdown gets time to return.
+    /// Whether the unit needs a failover: a person has confirmed its member's outage, or its network lease may have
+    /// ended. A member that has announced its shutdown gets time to return.
     fn must_fail_over(&self, view: &FleetView<'_>, unit: &Unit) -> bool {
         failover::due(view, unit).is_some()
             || fence::candidate(view, unit).is_some_and(|(_, record)| {
@@ -98,7 +99,8 @@ impl Agent {
     }
 }
 
-/// Whether each app of the unit runs, unless a person has stopped it. Its trial may last much longer.
+/// Whether each app of the unit is running, or was stopped by a person. This doesn't wait for the app's trial, which
+/// may last much longer.
 fn runs(view: &FleetView<'_>, unit: &Unit) -> bool {
     unit.apps(view.fleet).iter().all(|app| {
         let mut workloads = view

@@ -11,7 +11,8 @@ use super::schedule::TaskKey;
 
 pub(super) const PROBE_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The names have a task of their own, so that they never wait for a probe of a dead member.
+/// Returns two tasks for each private network: one syncs its names, and one checks it. They are separate, so that the
+/// names never wait for a probe of a dead member.
 pub(super) fn tasks(view: &FleetView<'_>) -> Vec<(TaskKey, String, Option<Task>)> {
     let mut tasks = Vec::new();
     for (network, _) in view

@@ -24,7 +24,7 @@ use super::stops::{Restart, presumed_crash, restart};
 pub use super::task::Task;
 use super::{Agent, boot};
 
-/// How long the start of a guarded workload waits for its member to hold the lease.
+/// How long the agent delays starting a workload that needs a network lease, while its member doesn't hold the lease.
 const LEASE_WAIT: Duration = Duration::from_secs(45);
 
 /// The instructions for one background task of the agent. Each pass of the agent computes them again.
@@ -187,7 +187,7 @@ impl Agent {
         let mut booted = self.booted(record, observation);
         booted.retain(|_| !is_held && self.schedule.runs(&key, &version) == 0);
         let noted = self.check_stops(record, observation, &booted, &mut limits, view.now);
-        // A workload that starts cut off gets no address from DHCP.
+        // Wait for the network lease: a workload that starts without it gets no address from DHCP.
         for name in fence::closed_at_start(view, app, &self.hearing) {
             if limits.may_start.contains_key(name)
                 && !self
@@ -338,7 +338,7 @@ impl Agent {
     }
 }
 
-/// Whether the app's entry is one that this agent looks after.
+/// Whether this agent manages the app.
 fn is_managed(view: &FleetView<'_>, app: &str, record: &AppRecord) -> bool {
     let is_older_destroy = record.is_destroyed() && !is_newer_than_agent(view.fleet, record);
     !is_older_destroy

@@ -1,4 +1,5 @@
-//! Counts an agent's fence probes and recoveries since its start, for the metrics.
+//! Counters for an agent's metrics: how often it has checked whether an offline member is fenced, and how many
+//! recoveries it has run since it started.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,7 +10,7 @@ pub struct Outcomes {
     pub recoveries: Recoveries,
 }
 
-/// The questions, to the voters or to sanlock, whether the lease of an offline member has ended.
+/// The results of asking the voters or sanlock whether the lease of an offline member has ended.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct FenceProbes {

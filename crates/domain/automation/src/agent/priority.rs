@@ -22,16 +22,17 @@ use super::{Agent, SLOW_READ};
 
 const STARTS_PER_MEMBER: usize = 4;
 
-/// How much background work Incus gets. A busy Incus gets less, because more would only make all work slower.
+/// Limits the concurrent background tasks. The limit drops when Incus is busy, because more tasks would only slow
+/// everything down.
 struct Background {
     tasks: usize,
-    /// A task that runs for longer mostly transfers data, and no longer counts. Otherwise a few first copies of large
-    /// volumes would hold up all others for hours.
+    /// A task that runs longer than this mostly transfers data, and no longer counts against `tasks`. Otherwise the
+    /// initial copies of a few large volumes would block all other copies for hours.
     short_task: Duration,
 }
 
 impl Background {
-    /// `read_time` is the duration of the pass's read.
+    /// Returns the limits for a pass whose read took `read_time`.
     fn after(read_time: Duration) -> Self {
         Self {
             tasks: if read_time < SLOW_READ { 2 } else { 1 },
@@ -42,14 +43,15 @@ impl Background {
 
 const BUSY_READ: Duration = Duration::from_secs(1);
 
-/// The limit for the background tasks, for the runs of jobs, and for the hosts files. Urgent tasks have none.
+/// The limit on concurrent tasks, separately for background tasks, job runs and hosts files. Urgent tasks have no
+/// limit.
 const MAX_TASKS: usize = 16;
 
-/// Most of these only wait for a health check.
+/// The limit on concurrent repairs. It is high because most repairs only wait for a health check.
 const MAX_REPAIRS: usize = 64;
 
-/// How an app that is down affects other work. It does so only in its first attempts, and only for a limited time, so
-/// that an app which can never start doesn't end the copies of the others.
+/// Which other work waits while an app is down. Work waits only during the app's first attempts and for a limited time,
+/// so that an app that can never start doesn't block the copies of other apps.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Downtime {
     #[default]
@@ -61,7 +63,8 @@ pub(super) enum Downtime {
 }
 
 impl Downtime {
-    /// The first attempt at a failover may come before the lease has ended.
+    /// The number of attempts during which other work waits. A failover gets several, because its first attempt may
+    /// come before the lease has ended.
     fn attempts(self) -> usize {
         if self == Self::Start { 3 } else { 1 }
     }
@@ -87,7 +90,7 @@ enum Class {
     Background,
 }
 
-/// The tasks that have begun and not ended, each with the agent's uptime at its begin.
+/// The running tasks, each with the agent's uptime when it started.
 #[derive(Debug, Default)]
 pub(super) struct Running(BTreeMap<TaskKey, (Class, Duration)>);
 
@@ -107,7 +110,7 @@ impl Running {
 }
 
 impl Agent {
-    /// Takes the tasks that must wait out of `orders`, and notes the others as running.
+    /// Clears the tasks in `orders` that must wait, and records the others as running.
     pub(super) fn admit(
         &mut self,
         view: &FleetView<'_>,
@@ -155,7 +158,8 @@ impl Agent {
         }
     }
 
-    /// Whether apps wait for a failover or for their start after a boot. Every agent sees that, acting or not.
+    /// Whether apps are waiting for a failover or for their start after a boot. Every agent computes this, not only the
+    /// acting one.
     pub(super) fn is_recovering(&mut self, view: &FleetView<'_>) -> bool {
         let mut moves = view.fleet.moves.values();
         let is_down = moves
@@ -171,7 +175,7 @@ impl Agent {
     }
 
     fn downtime(&mut self, key: &TaskKey, order: &Order) -> Downtime {
-        // The timer goes on while a crashing workload runs for a moment.
+        // Keep the timer running while a crashing workload is briefly up.
         let is_worked_on = order.downtime != Downtime::None || self.running.0.contains_key(key);
         let counts = is_worked_on
             && matches!(key, TaskKey::App(_) | TaskKey::Move(_))
@@ -179,7 +183,7 @@ impl Agent {
                 .timers
                 .has_lasted(format!("{key:?} has work"), order.downtime.patience())
             && self.schedule.runs(key, &order.version) < order.downtime.attempts();
-        // Each start is tried only once, so their queue ends.
+        // A start after a boot always counts. Each is tried only once, so starts can't block other work forever.
         if counts || matches!(order.task, Some(Task::Start { .. })) {
             order.downtime
         } else {
@@ -213,7 +217,7 @@ fn class(view: &FleetView<'_>, task: &Task, downtime: Downtime) -> Class {
         | Task::Log { .. } => Class::Urgent,
         Task::Run(_) => Class::Run,
         Task::SyncHosts { .. } | Task::SyncNames(_) => Class::Upkeep,
-        // An update that has begun may have to be taken back.
+        // An update that is in progress may have to be reverted, so it isn't background work.
         Task::Update { step, .. } if !matches!(step, crate::update::Step::Begin { .. }) => {
             Class::Repair
         }
@@ -236,8 +240,8 @@ fn class(view: &FleetView<'_>, task: &Task, downtime: Downtime) -> Class {
     }
 }
 
-/// Orders the tasks of one class. The first app of each stack starts first, because later ones may need it.
-/// A unit without a usable copy goes first, and then the one whose copy has been due for the longest time.
+/// Returns a task's sort key within its class. The first app of each stack starts first, because later ones may need
+/// it. Among copies, a unit without a usable copy goes first, and then the one whose copy is most overdue.
 fn turn(view: &FleetView<'_>, task: &Task) -> i64 {
     match task {
         Task::Start { record, .. } => {
@@ -249,11 +253,12 @@ fn turn(view: &FleetView<'_>, task: &Task) -> i64 {
             unit,
             duty: Duty::Copy,
         } => {
-            // Such a unit is due now in each pass, so it would never be the one that has waited longest.
+            // A unit without a usable copy is due "now" in every pass, so by due time alone it would always sort last.
             let due = duty::next_copy(view, unit).filter(|at| *at != view.now);
             due.map_or(i64::MIN + 1, |at| at.0)
         }
-        // These share few keys, so they delay no copy for long. Behind the copies of a slow cluster, they would never run.
+        // The other tasks go first. They share a few task keys, so they delay no copy for long. If they queued behind
+        // the copies of a slow cluster, they would never run.
         _ => i64::MIN,
     }
 }

@@ -1,4 +1,5 @@
-//! Chooses the acting agent's tasks that protect data. None of them shares a key with the repairs of an app.
+//! Chooses the acting agent's tasks that protect data, such as standby copies, backups and restore tests. They have
+//! their own task keys, separate from those of app repairs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,7 +27,8 @@ impl Agent {
             String::new(),
             has_work.then_some(Task::SetAutostart(changes)),
         )];
-        // One backup at a time in each repository. Two `restic init` would overwrite each other's keys.
+        // Run one backup at a time in each repository. Two concurrent `restic init` calls would overwrite each other's
+        // keys.
         let mut backups: BTreeMap<&String, Vec<(Moment, Unit)>> = BTreeMap::new();
         let mut units = view.fleet.protected_units();
         units.retain(|unit| duty::is_own(view, unit));
@@ -67,7 +69,7 @@ impl Agent {
                 String::new(),
                 expired.map(|freeze| task(Duty::Thaw(freeze))),
             ));
-            // Without its order, a running round ends at once.
+            // The agent cancels a running copy round as soon as a pass has no order for it.
             let moving = view.fleet.moves.get(unit);
             let may_run = duty::check_in_place(view, unit).is_ok()
                 || moving.is_some_and(|(_, moving)| moving.lets_round_finish(view.now));
@@ -76,7 +78,8 @@ impl Agent {
                     .get(unit)
                     .filter(|_| !self.awaits_standby(view, unit))
                     .is_some_and(|at| self.timers.has_elapsed(at.since(view.now)));
-                // End a round whose target has failed. Incus would let it hang for minutes.
+                // Change the version to cancel a copy round whose target member has failed. Incus would let it hang for
+                // minutes.
                 let state = record
                     .and_then(|record| record.standby.as_ref())
                     .filter(|state| state.is_refreshing);
@@ -89,7 +92,7 @@ impl Agent {
                     is_due.then(|| task(Duty::Copy)),
                 ));
             }
-            // The end of an apply sends no event, and the first copy should not wait for the next resync.
+            // Poll, because the end of an apply sends no event, and the first copy should not wait for the next resync.
             if view
                 .fleet
                 .protection(unit)
@@ -114,7 +117,8 @@ impl Agent {
             });
             tasks.push((TaskKey::Backup(repository.clone()), String::new(), task));
         }
-        // A member that leaves the cluster takes its copies along, so a change of the members starts the check at once.
+        // The copies on a member are lost when it leaves the cluster, so any change in the members triggers the check
+        // at once.
         let members = Vec::from_iter(
             view.members
                 .iter()
@@ -130,7 +134,8 @@ impl Agent {
             format!("{members:?}"),
             has_copies.then_some(Task::CheckCopies),
         ));
-        // No record lists the retired volumes. A new acting agent has more urgent work first.
+        // No record lists the retired volumes, so the collector runs periodically. A new acting agent waits one
+        // interval, because it has more urgent work.
         let may_collect = view.outages.is_empty()
             && (self.timers).has_lasted("the collector waits".to_owned(), collector::INTERVAL);
         tasks.push((
@@ -141,7 +146,7 @@ impl Agent {
         tasks
     }
 
-    /// Whether the next round would replace a standby that may still be booting.
+    /// Whether the next copy round would replace a standby member that may still be booting.
     fn awaits_standby(&self, view: &FleetView<'_>, unit: &Unit) -> bool {
         standby::absence(view, unit).is_some_and(|absence| {
             let member = &absence.member;
@@ -173,7 +178,7 @@ impl Agent {
             {
                 let duty = Some((scratch.unit.clone(), Duty::Sweep(id.clone())));
                 match &scratch.run {
-                    // This task starts only if no test of this agent is running.
+                    // Use the restore test's task key, so that this cleanup can't start while this agent runs a test.
                     None => test = duty,
                     // An interrupted `cp --replace` still needs its files.
                     Some(_)
@@ -205,7 +210,7 @@ impl Agent {
 /// Returns when the next copy of each unit begins.
 fn copy_begins<'a>(view: &FleetView<'_>, units: &'a BTreeSet<Unit>) -> BTreeMap<&'a Unit, Moment> {
     let copy = |unit| {
-        // The delay after a failure stays as it is.
+        // Don't stagger failed copies: they keep their retry delay.
         let record = view.fleet.data_of(unit);
         let has_failed = record.is_some_and(|record| record.failures.contains_key(&Activity::Copy));
         let every = view.fleet.standby(unit)?.every();

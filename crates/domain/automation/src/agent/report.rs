@@ -21,7 +21,7 @@ use domain_workloads::networking::probe;
 
 pub use state::AppState;
 
-/// Returns all that `homelabctl status` says about the fleet.
+/// Returns the full report that `homelabctl status` prints for the fleet.
 pub fn complete(view: &FleetView<'_>, volume_findings: &VolumeFindings) -> Report {
     let mut report = for_fleet(view, None);
     domain_protection::report::add(&mut report, view, volume_findings, None);
@@ -73,7 +73,8 @@ pub fn for_apps(view: &FleetView<'_>, only: Option<&[&str]>) -> Report {
                     .and_then(AppSpec::address)
                 {
                     address::report(view, name, address, report);
-                    // No member answers while an exclusive app is replaced.
+                    // While an exclusive app is being replaced, no member answers for its address. That is expected, so
+                    // don't report it.
                     if is_changing {
                         report.problems.truncate(known + 1);
                     }
@@ -181,9 +182,9 @@ MemberStatus::Offline | MemberStatus::Other => report.problems.push(Finding::new
     for one in &view.fleet.unreadable {
         match &one.blocks {
             Blocked::Nothing => report.notes.push(one.finding()),
-            // Each report begins with it.
+            // `for_apps` puts this finding at the top of every report.
             Blocked::Fleet => {}
-            // The report of each app has it.
+            // The report of each of the unit's apps includes this finding.
             Blocked::Unit(unit) if !unit.apps(view.fleet).is_empty() => {}
             _ => report.problems.push(one.finding()),
         }

@@ -1,5 +1,6 @@
-//! Chooses where a probe goes, and reads its answer. A probe is a datagram from the agent to the network address of one
-//! of its member's subnets. No machine has that address, so the member's kernel answers with an ICMP error.
+//! Chooses the destination of a firewall probe, and interprets the reply. A probe is a datagram from the agent to the
+//! network address of one of its member's subnets. No machine has that address, so the member's kernel replies with an
+//! ICMP error.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -50,7 +51,8 @@ impl Subnets {
         Some(self.bridge(bridge)?.address)
     }
 
-    /// Returns the probe from the agents' bridge to that of an isolated stack. One table closes all stacks.
+    /// Returns the probe from the agents' bridge to the bridge of an isolated stack. A single nftables table isolates
+    /// all stacks.
     pub fn isolation_probe(&self, from: &str, to: &str) -> Option<Probe> {
         Some(Probe {
             subject: Subject::Isolation,
@@ -59,10 +61,11 @@ impl Subnets {
         })
     }
 
-    /// Returns the probe from the agents' bridge to the LAN. Incus 7 translates nothing between its own bridges.
+    /// Returns the probe from the agents' bridge to the LAN. It has to target the LAN, because Incus 7 applies no NAT
+    /// between its own bridges.
     pub fn nat_probe(&self, from: &str) -> Option<Probe> {
         let has_nat = is_true(self.bridges.get(from)?.get("ipv4.nat")?);
-        // A public subnet belongs to a hoster, who may not want the probe's ARP requests.
+        // A public subnet belongs to a hosting provider, who may not want the probe's ARP requests.
         let to = self.lan.filter(|lan| has_nat && lan.address.is_private())?;
         Some(Probe {
             subject: Subject::Nat,
@@ -90,7 +93,8 @@ impl Probe {
         self.to.network
     }
 
-    /// Judges an ICMP packet with its IP header. Returns `None` unless that is the member's answer to this probe.
+    /// Infers the state of the rules from an ICMP packet, including its IP header. Returns `None` unless the packet is
+    /// the member's reply to this probe.
     pub fn judge(self, packet: &[u8]) -> Option<Rules> {
         const DESTINATION_UNREACHABLE: u8 = 3;
         const SOURCE: usize = 12;
@@ -104,7 +108,8 @@ impl Probe {
             && [self.from.address, self.to.address].contains(&sender);
         is_answer.then_some(match (self.subject, code) {
             (Subject::Isolation, PROHIBITED) => Rules::Loaded,
-            // The kernel answers from its address nearest to the probe's source, which NAT has changed.
+            // The kernel replies from its address nearest to the probe's source. A reply from the LAN address therefore
+            // shows that NAT rewrote the source.
             (Subject::Nat, HOST_UNREACHABLE) if sender == self.to.address => Rules::Loaded,
             (_, HOST_UNREACHABLE) => Rules::Missing,
             _ => Rules::Unknown,
@@ -119,7 +124,7 @@ pub struct IsolatedWorkload {
     pub bridge: String,
 }
 
-/// Returns the running isolated workloads by member. `only` names the apps that count.
+/// Returns the running isolated workloads by member. `only` limits the result to these apps.
 pub fn isolated_workloads(
     view: &FleetView<'_>,
     only: Option<&[&str]>,

@@ -1,7 +1,7 @@
-//! The changes that load the rules again without a restart of an app.
+//! Builds the config changes that reload a member's firewall rules without restarting an app.
 //!
-//! Incus loads the rules of a bridge or a NIC whenever one of its settings changes. So these changes spell the same
-//! setting in another way, and then spell it back.
+//! Incus reloads the rules of a bridge or a NIC whenever one of its settings changes. So these changes write an
+//! equivalent value, such as `on` for `true`, and then restore the original.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,8 +14,8 @@ use domain_workloads::stack::isolation;
 
 type Config = BTreeMap<String, String>;
 
-/// Settings of a bridge with their defaults. Each member has its own value, so Incus changes them on one member only,
-/// and also while another one is offline.
+/// Bridge settings and their defaults. They are member-specific, so Incus changes them on one member only, even while
+/// another member is offline.
 const MEMBER_SETTINGS: [(&str, &str); 2] =
     [("bgp.ipv6.nexthop", "::"), ("bgp.ipv4.nexthop", "0.0.0.0")];
 
@@ -25,7 +25,8 @@ const NIC_FILTERS: [&str; 3] = [
     "security.ipv6_filtering",
 ];
 
-/// Returns the change that makes an agent's start load the isolation of `bridges`. That hook always succeeds.
+/// Returns the patch that gives an agent a start hook which loads the isolation rules of `bridges`. The hook always
+/// succeeds.
 pub fn agent_hook(
     config: &Config,
     bridges: &BTreeSet<String>,
@@ -39,7 +40,7 @@ pub fn agent_hook(
     let before = config.get(raw_lxc::KEY).map_or("", String::as_str);
     let mut patch = Patch::default();
     if !before.lines().any(|line| line == hook) {
-        // The line of the network lease stays the last one, or the agent would take it for new.
+        // Keep the network lease's line last. Otherwise the agent would mistake it for a new one.
         let others = before.lines().filter(|line| !Mark::ISOLATION.is_on(line));
         let lines = Vec::from_iter([hook.as_str()].into_iter().chain(others));
         patch
@@ -49,7 +50,8 @@ pub fn agent_hook(
     Ok(patch)
 }
 
-/// Returns the two changes of a bridge with this member's `config`; `None` if the user has set both next hops.
+/// Returns two changes that set and then unset a default value on a bridge. `config` is the bridge's config on this
+/// member. Returns `None` if the user has set both next hops.
 pub fn bridge_changes(config: &Config) -> Option<[Config; 2]> {
     let is_free =
         |(key, default): &(&str, &str)| config.get(*key).is_none_or(|value| value == default);
@@ -57,7 +59,8 @@ pub fn bridge_changes(config: &Config) -> Option<[Config; 2]> {
     Some([default, ""].map(|value| [(key.to_owned(), value.to_owned())].into()))
 }
 
-/// Returns the change of the bridged NICs that have a filter. A second such change restores the spelling `true`.
+/// Returns the patch that toggles a filter of each bridged NIC between `true` and `on`. A second such patch restores
+/// `true`.
 pub fn nic_change(devices: &Devices) -> Patch {
     let respell = |(name, device): (&String, &Config)| {
         Link::of(name, device)?;

@@ -1,4 +1,4 @@
-//! Reports the rules that a member has lost, and an isolation that no agent has checked.
+//! Reports members that have lost their firewall rules, and members whose stack isolation no agent has checked.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use super::probe::isolated_workloads;
 
 const CAUSE: &str = "a program has flushed nftables, as a reload of the service `nftables` does";
 
-/// Adds what the agents have published.
+/// Adds findings for the probe results that the agents have published.
 pub(crate) fn add_published(report: &mut Report, view: &FleetView<'_>, only: Option<&[&str]>) {
     for (member, workloads) in isolated_workloads(view, only) {
         let here = view.reports.iter().filter(|one| one.member == member);

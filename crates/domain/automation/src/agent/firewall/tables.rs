@@ -1,6 +1,7 @@
-//! Decides when an agent loads the tables of private networks and of hairpin connections.
+//! Decides when an agent reloads the nftables tables for private networks and for hairpin connections.
 //!
-//! Each table drops one TCP port from the agents' bridge. A member that refuses that port has lost the table.
+//! Each table drops packets from the agents' bridge to one TCP port. If the member refuses a connection to that port
+//! instead, the table is missing.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -37,7 +38,8 @@ pub fn probe_ports(view: &FleetView<'_>, member: &Option<String>) -> BTreeSet<u1
     ports
 }
 
-/// The uptime at the last load that has not helped, and the pause after it. A member may have no nft at all.
+/// The backoff for reloading the tables: the uptime at the last load that didn't help, and the pause after it. Loads
+/// may never help, because a member may not have `nft` at all.
 #[derive(Debug, Default)]
 pub struct Loads(Option<(Duration, Duration)>);
 

@@ -15,7 +15,7 @@ pub(super) fn report(
     address: std::net::Ipv4Addr,
     report: &mut Report,
 ) {
-    // The app has that problem already, and the advice below would mislead.
+    // A cut-off workload is already reported as a problem of the app, and the advice below would mislead.
     let mut workloads = view
         .apps
         .get(app)

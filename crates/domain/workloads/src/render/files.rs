@@ -66,7 +66,7 @@ pub(crate) fn hidden_files<'a>(spec: &'a AppSpec, target: &Target) -> BTreeSet<&
         .collect()
 }
 
-/// Returns where the root disk stores each declared file, in their order.
+/// Returns the path on the root disk at which each declared file is stored, in the order of `spec.files`.
 pub(crate) fn stored_paths(spec: &AppSpec, target: &Target) -> Vec<String> {
     let hidden = hidden_files(spec, target);
     let files = spec.files.iter().enumerate();
@@ -82,7 +82,7 @@ pub(crate) fn stored_paths(spec: &AppSpec, target: &Target) -> Vec<String> {
         .collect()
 }
 
-/// Returns the paths on a kept root disk that `before` has written, and `spec` doesn't.
+/// Returns the paths on a kept root disk at which `before` stored a file and `spec` stores none.
 pub fn undeclared_files(spec: &AppSpec, before: &AppSpec, target: &Target) -> Vec<String> {
     let declared = BTreeSet::from_iter(stored_paths(spec, target));
     let mut paths = stored_paths(before, target);
@@ -96,7 +96,8 @@ pub(super) fn declared(
     secrets: &SecretMap,
     target: &Target,
 ) {
-    // Without the mounts and the key, a change of the files starts a new generation.
+    // An in-place reload needs bind mounts in `raw.lxc` and the key with the hashes. Without them, a changed file
+    // starts a new generation.
     let may_reload = !target.forbids_low_level;
     if spec.has_reloads() && may_reload {
         let key = reload::HASHES_KEY.to_owned();

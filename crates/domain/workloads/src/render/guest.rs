@@ -1,4 +1,5 @@
-//! Brings settings into a virtual machine, whose services inherit no environment from Incus.
+//! Passes settings into a virtual machine through systemd credentials and cloud-init. The services of a virtual machine
+//! inherit no environment variables from Incus.
 
 use domain_spec::app::device::Devices;
 use domain_spec::app::place::Place;
@@ -21,7 +22,7 @@ pub(super) fn render(rendered: &mut Rendered, spec: &AppSpec, target: &Target) {
     if spec.workload.kind == Kind::Vm && target.has(Extension::CREDENTIAL_FILES) {
         credentials(rendered, target);
     }
-    // Other images may run today on members without `mkisofs`, which this disk needs.
+    // Add the disk only for disk images. It needs `mkisofs`, and other images may already run on members that lack it.
     if matches!(&spec.image.reference, ImageReference::Alias(name) if disk::is_image_name(name)) {
         cloud_init_disk(rendered, spec, target);
     }
@@ -30,8 +31,8 @@ pub(super) fn render(rendered: &mut Rendered, spec: &AppSpec, target: &Target) {
     }
 }
 
-/// Incus writes the instance's name as its id onto the disk for cloud-init. After a move, the guest would then set itself
-/// up again, with new SSH host keys. Incus appends `user.meta-data`, and the later line counts.
+/// Pins the cloud-init instance id. Incus uses the instance name as the id, so after a move the guest would initialize
+/// itself again, with new SSH host keys. Incus appends `user.meta-data` to its own lines, and the later line wins.
 fn lasting_instance_id(rendered: &mut Rendered, spec: &AppSpec, target: &Target) {
     let mut devices = rendered
         .devices
@@ -53,7 +54,8 @@ fn lasting_instance_id(rendered: &mut Rendered, spec: &AppSpec, target: &Target)
     }
 }
 
-/// A disk image has none of the templates through which the images of Incus get their settings for cloud-init.
+/// Adds the cloud-init config disk if it is needed. Incus's own images get their cloud-init settings through templates,
+/// which a disk image lacks.
 fn cloud_init_disk(rendered: &mut Rendered, spec: &AppSpec, target: &Target) {
     let is_missing = |devices: &Devices| {
         lacks_cloud_init_disk(spec, devices) && !devices.contains_key(CLOUD_INIT_DEVICE)
@@ -67,7 +69,8 @@ fn cloud_init_disk(rendered: &mut Rendered, spec: &AppSpec, target: &Target) {
     }
 }
 
-/// Repeats the variables and secrets as systemd credentials, the shortest first. A declared credential stays.
+/// Also passes the variables and secrets as systemd credentials, shortest first, up to the size limit. Never overwrites
+/// a credential that the user declared.
 fn credentials(rendered: &mut Rendered, target: &Target) {
     let declared = rendered.expanded_config(target);
     let credential = |(key, value): (&String, &String)| {
@@ -88,7 +91,7 @@ fn credentials(rendered: &mut Rendered, target: &Target) {
         }));
 }
 
-/// Whether a virtual machine declares settings for cloud-init, and none of its `devices` carries them.
+/// Whether a virtual machine declares cloud-init settings, but has no cloud-init config disk among `devices`.
 pub(crate) fn lacks_cloud_init_disk(spec: &AppSpec, devices: &Devices) -> bool {
     let is_setting = |key: &String| {
         matches!(

@@ -1,6 +1,6 @@
-//! Builds the `/etc/hosts` of an OCI container, in which its host name has its own address.
+//! Builds the `/etc/hosts` of an OCI container, which maps the container's host name to the container's address.
 //!
-//! The file of Incus maps the name to 127.0.1.1. A program that listens on `$HOSTNAME` would be out of reach there.
+//! Incus's default file maps the name to 127.0.1.1, so a program that listens on `$HOSTNAME` would be unreachable.
 
 use std::net::Ipv4Addr;
 
@@ -20,12 +20,13 @@ ff02::1 ip6-allnodes
 ff02::2 ip6-allrouters
 ";
 
-/// Whether the app's new workloads get this file.
+/// Whether the app's new workloads get our `/etc/hosts` instead of Incus's.
 pub fn is_managed(spec: &AppSpec, target: &Target) -> bool {
     spec.image.process_model == ProcessModel::Docker && !target.forbids_low_level
 }
 
-/// Renders the path of the file that gets the names of other apps.
+/// Sets up the hosts file that lists the names of other apps: stores its path in a config key, and mounts it in an OCI
+/// container.
 pub(super) fn mount(rendered: &mut Rendered, spec: &AppSpec, target: &Target) {
     if spec.has_host_names() {
         rendered
@@ -56,7 +57,8 @@ pub fn file(
     let is_in_dns = declared.is_none()
         && !config.contains_key("oci.dns.nameservers")
         && bridges.any(|bridge| target.dhcp_bridges.contains(bridge));
-    // An address from DHCP is unknown before the start. A program can at least listen on 0.0.0.0, and connect to it.
+    // A DHCP address is unknown before the start. Fall back to 0.0.0.0, which a program can at least listen on and
+    // connect to.
     let address = match &spec.networking {
         networking if networking.is_default() => {
             fixed.or((!is_in_dns).then_some(Ipv4Addr::UNSPECIFIED))
@@ -67,7 +69,7 @@ pub fn file(
             }),
             ..
         } if !spec.has_host_names() => Some(own.addr()),
-        // Only this address covers several cards.
+        // Only 0.0.0.0 covers several NICs.
         _ => Some(Ipv4Addr::UNSPECIFIED),
     };
     let name = declared.unwrap_or(instance);

@@ -18,7 +18,7 @@ pub(super) fn render(rendered: &mut Rendered, spec: &AppSpec, instance: &str, ta
     if !hosts::is_managed(spec, target) {
         return;
     }
-    // The names of other apps are in the same file.
+    // If the app resolves other apps by name, `hosts::mount` has already mounted the hosts file.
     if !spec.has_host_names() {
         mount_over(rendered, target, "hosts");
     }
@@ -40,7 +40,7 @@ pub(super) fn render(rendered: &mut Rendered, spec: &AppSpec, instance: &str, ta
             .config
             .insert(key.to_owned(), name.unwrap_or(instance).to_owned());
     }
-    // Incus drops a config key without a value.
+    // Set empty variables through LXC, because Incus drops a config key with an empty value.
     for (name, value) in &spec.workload.environment {
         if value.is_empty() && !name.contains(char::is_control) {
             rendered.set_lxc(target, "lxc.environment", &format!("{name}="));

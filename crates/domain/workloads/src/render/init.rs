@@ -1,4 +1,5 @@
-//! Renders what runs as process 1 of an OCI container, and how it stops. The user's own lines in `raw.lxc` win.
+//! Renders which program runs as PID 1 of an OCI container, and its stop signal. The user's own lines in `raw.lxc` take
+//! precedence.
 
 use domain_spec::app::oci::raw_lxc::{self, EXECUTE_COMMAND, INIT_COMMAND, LOG_LEVEL, STOP_SIGNAL};
 use domain_spec::app::oci::{ProcessModel, exit, init};
@@ -27,7 +28,7 @@ pub(super) fn render(rendered: &mut Rendered, spec: &AppSpec, target: &Target) {
             .insert(ProcessModel::KEY.to_owned(), "docker".to_owned());
     }
 
-    // The program is unknown if the registry was out of reach. Only Incus can start it then.
+    // The program is unknown if the registry was unreachable. In that case, leave the start command to Incus.
     let is_direct = is_docker
         && process.init != Some(true)
         && program.is_some_and(|program| program != SYSTEM_INIT)

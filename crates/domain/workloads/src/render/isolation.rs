@@ -18,7 +18,7 @@ pub(super) fn render(rendered: &mut Rendered, spec: &AppSpec, target: &Target) {
     }
     rendered.devices.extend(nics);
     rendered.append_raw_lxc(target, &isolation::hook(&name, &target.api_ports));
-    // `/dev/incus` is an API too.
+    // Turn off `/dev/incus` by default, because it is another way to reach Incus.
     let key = "security.guestapi".to_owned();
     rendered.config.entry(key).or_insert("false".to_owned());
 }

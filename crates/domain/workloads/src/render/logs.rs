@@ -1,4 +1,5 @@
-//! Renders a kept log, unless the project forbids it or the user's own `raw.lxc` configures the console.
+//! Renders the LXC hooks that keep a workload's console output in a persistent log. Does nothing if the project forbids
+//! `raw.lxc`, or if the user's own `raw.lxc` configures the console.
 
 use domain_spec::app::AppSpec;
 use domain_spec::app::place::Place;

@@ -1,4 +1,5 @@
-//! Renders what becomes of the cards of a workload's profiles, its resolver, and its use of another app's network.
+//! Renders a workload's network settings: the overrides for the cards (NICs) of its profiles, its DNS resolver, and
+//! `network_of`, with which it shares another app's network namespace.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +14,8 @@ use domain_spec::hook::{Event, Hook, Script};
 use super::{Rendered, Target, autostart, hosts};
 use crate::networking::hairpin;
 
-/// Only the owner of a network may mount its sysfs, set its sysctls and run DHCP. An empty value clears what Incus has set.
+/// The `raw.lxc` lines of an app with `network_of`. Only the app that owns the network namespace may mount its sysfs,
+/// set its sysctls and run DHCP. An empty value clears what Incus has set.
 const WITHOUT_OWN_NETWORK: &str =
     "lxc.mount.auto =\nlxc.mount.auto = proc:rw\nlxc.sysctl =\nlxc.hook.start-host =";
 
@@ -24,7 +26,8 @@ fn cards(rendered: &Rendered, target: &Target) -> Devices {
     all
 }
 
-/// Removes the profiles' cards from an app with `lan` or `network_of`. An app on the LAN keeps one for its stack.
+/// Removes the profiles' cards from an app with `lan` or `network_of`. An app on the LAN keeps one of them, to reach
+/// the other apps of its stack.
 pub(super) fn replace_profile_cards(rendered: &mut Rendered, spec: &AppSpec, target: &Target) {
     if spec.networking.lan.is_none() && spec.networking.network_of.is_none() {
         return;

@@ -37,7 +37,7 @@ pub(super) fn render(
     if let Some(map) = id_map::extend(own, spec) {
         rendered.config.insert(id_map::KEY.to_owned(), map);
     }
-    // The agent and the other apps must not wait for a NAS that is off.
+    // Start this workload last, so that the agent and the other apps don't wait for a NAS that is off.
     if !config.contains_key(BOOT_PRIORITY) {
         let last = "-1".to_owned();
         rendered.config.insert(BOOT_PRIORITY.to_owned(), last);

@@ -1,4 +1,4 @@
-//! Decides whether and when a candidate that has exited starts again.
+//! Decides whether and when to restart a candidate (a new workload on trial) that has exited.
 //!
 //! Many images exit while their database is not up, and rely on Docker to restart them. A rollout does the same while
 //! the app has no other workload to fall back on: at its first start, after a move, and after a failover.
@@ -10,11 +10,11 @@ use domain_spec::value::moment::Moment;
 
 use super::Inputs;
 
-/// The longest time between two starts. The first pause is a second, and each further one is twice as long.
+/// The maximum delay between two starts. The delay begins at one second and doubles with each restart.
 const MAX_PAUSE_SECONDS: u64 = 10;
 
 impl Inputs<'_> {
-    /// Returns when an exited candidate starts again, or `None` if it has failed.
+    /// Returns when to restart an exited candidate, or `None` if the candidate counts as failed.
     pub(super) fn next_restart(&self, candidate: &Workload) -> Option<Moment> {
         self.observation.containers.get(&candidate.name)?;
         let is_fallback = |one: &Workload| {
@@ -40,7 +40,7 @@ impl Inputs<'_> {
         (due.max(self.now) < began_at.plus(limit)).then_some(due)
     }
 
-    /// Returns the start of a candidate's trial. A trial that the record lacks starts now.
+    /// Returns when a candidate's trial began, or the current time if the rollout record has no trial for it.
     pub(super) fn trial_start(&self, candidate: &Workload) -> Moment {
         self.rollout_record
             .trial_since(&candidate.place, candidate.generation)

@@ -1,4 +1,4 @@
-//! Writes the decisions of a rollout and the stops of its workloads into the rollout record.
+//! Records a rollout's events and workload stops in the rollout record, which stores an app's decisions in Incus.
 
 use std::collections::BTreeSet;
 

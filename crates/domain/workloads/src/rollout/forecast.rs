@@ -36,7 +36,7 @@ pub fn steps(inputs: &Inputs<'_>) -> Vec<String> {
     predict(inputs).steps
 }
 
-/// Predicts the rollout. For an app that a person has stopped, that is the rollout of its next start.
+/// Predicts the rollout. If a user has stopped the app, predicts the rollout that will run when the app is started.
 pub fn when_started(inputs: &Inputs<'_>) -> Forecast {
     let rollout_record = RolloutRecord {
         is_stopped: false,

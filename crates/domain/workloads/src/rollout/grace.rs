@@ -1,4 +1,4 @@
-//! Computes a workload's stop grace period, and records the workloads that were killed for exceeding it.
+//! Computes a workload's stop grace period: the time that it gets to exit before it is killed.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -9,12 +9,13 @@ use domain_spec::app::oci::Container;
 use domain_spec::app::oci::init::Init;
 use domain_spec::app::{AppSpec, MAX_STOP_GRACE, Owner, STOP_GRACE};
 
-/// How a workload gets its time to stop.
+/// A workload's grace period, and how to send the stop signal so that the workload gets all of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Grace {
     /// The time after which the workload is killed.
     pub period: Duration,
-    /// Set if a stop by Incus would cut the period short. This user then sends the signal from inside the workload.
+    /// Set if a stop by Incus would cut the period short. The stop signal is then sent from inside the workload, as
+    /// this user.
     pub signal_as: Option<Owner>,
 }
 

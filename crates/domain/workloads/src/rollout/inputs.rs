@@ -23,7 +23,7 @@ pub struct Inputs<'a> {
     pub now: Moment,
     /// The hash of `spec`. It is cached, because a decision compares it with the hash of every workload.
     pub(super) spec_hash: String,
-    /// The hashes of the files that reload, cached for the same reason.
+    /// The hashes of the files that are reloaded in place, cached for the same reason.
     pub(super) file_hashes: String,
 }
 
@@ -79,7 +79,7 @@ impl<'a> Inputs<'a> {
                 && (self.is_exclusive() || !self.rollout_record.must_restart(workload))
     }
 
-    /// Returns the workloads that still run although the app is stopped.
+    /// Returns the workloads that still run although a user has stopped the app.
     pub(super) fn to_stop(&self) -> impl Iterator<Item = &'a Workload> {
         self.observation.workloads.iter().filter(|one| {
             self.rollout_record.is_stopped
@@ -102,7 +102,8 @@ impl<'a> Inputs<'a> {
             .member
             .as_ref()
             .is_some_and(|name| self.policy.is_closed(name));
-        // The agent measures the silence of an evacuated member in its passes, and an apply in its memory.
+        // The agent's policy tracks how long an evacuated member has been unreachable. An apply tracks that in
+        // `memory`.
         let is_silent = workload.status == Status::Unknown
             && (is_on_closed || self.memory.silent_members.has_lost(workload));
         (workload.status == Status::Lost || is_silent) && self.policy.may_replace(workload)

@@ -1,4 +1,5 @@
-//! The rollout state that Incus doesn't store. This state is lost when the process exits.
+//! The rollout state that a process keeps only in memory, such as the results of its steps and health checks. Incus
+//! doesn't store this state, so it is lost when the process exits.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -41,7 +42,7 @@ pub struct HealthResults {
 /// The members and addresses that this process has chosen for other apps' new workloads, which Incus doesn't list yet.
 #[derive(Debug, Clone, Default)]
 pub struct Reserved {
-    /// Also has the stacks of the fleet, which may have no instance yet.
+    /// The apps and stacks on each member. Also includes the fleet's stacks, which may have no instance yet.
     pub units: UnitsByMember,
     pub addresses: BTreeSet<Ipv4Addr>,
 }

@@ -13,7 +13,7 @@ pub struct NewVolume<'a> {
 }
 
 impl<'a> NewVolume<'a> {
-    /// `member` is that of the workload at `place`.
+    /// `member` is the member that hosts the workload at `place`.
     pub fn new(
         spec: &AppSpec,
         place: &Place,

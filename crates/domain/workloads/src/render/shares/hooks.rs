@@ -1,5 +1,5 @@
-//! Writes the lines of `raw.lxc` that mount shares. The hooks run as root on the member, and contain no text of a user:
-//! they read each share from a comment, in which all such text is escaped.
+//! Builds the `raw.lxc` lines that mount NFS and SMB shares. The hooks run as root on the member, so their commands
+//! contain no user input. They read each share from a comment line, in which all user input is escaped.
 
 use domain_spec::app::Owner;
 use domain_spec::app::secret::SecretMap;
@@ -11,24 +11,26 @@ use sha2::{Digest as _, Sha256};
 /// The start of the comment that describes a share to `Script::MOUNT_SHARES`.
 const MARK: &str = "#homelab-share";
 
-/// With `soft`, a request fails after a minute without an answer. Otherwise nothing could stop the app while its NAS
-/// hangs. `nosharecache` keeps the mounts of different apps from waiting for each other.
+/// With `soft`, a request times out after a minute. Without it, the app could not be stopped while its NAS hangs.
+/// `nosharecache` keeps the mounts of different apps from blocking each other.
 const NFS_OPTIONS: &str = "soft,timeo=200,retrans=2,proto=tcp,nosharecache";
 
-/// A failed write loses data, so a writable share waits for ten minutes. That is the kernel's limit, and outlasts a reboot.
+/// A failed write loses data, so a writable share times out only after ten minutes. That is the kernel's limit, and is
+/// longer than a reboot of the NAS.
 const WRITABLE_NFS_OPTIONS: &str = "soft,timeo=600,retrans=9,proto=tcp,nosharecache";
 
-/// Like [`NFS_OPTIONS`]. The kernel gives a connection up after three intervals without an answer.
+/// Like [`NFS_OPTIONS`]. The kernel drops a connection after three echo intervals without an answer.
 const SMB_OPTIONS: &str = "soft,echo_interval=15,nosharesock,iocharset=utf8";
 
-/// A share at its place in a container.
+/// A share and its mount point in a container.
 #[derive(Debug)]
 pub struct ShareMount<'a> {
     pub name: &'a str,
     pub share: &'a Share,
     pub path: &'a str,
     pub is_read_only: bool,
-    /// Whether a failed write loses data. A backup fails instead, and runs again.
+    /// Whether to use the long NFS timeout, because a failed write would lose data. A backup doesn't need it, since a
+    /// failed backup is retried.
     pub must_wait: bool,
 }
 
@@ -41,7 +43,7 @@ pub fn share_hooks(
 ) -> String {
     let id = hex(&Sha256::digest(format!("{project}/{instance}"))[..8]);
     let link = format!("/run/homelab-shares/{id}");
-    // A share inside another one comes after it.
+    // Sort by path, so that a nested share is mounted after the share that contains it.
     mounts.sort_by_key(|mount| mount.path);
     let mut lines = Vec::new();
     for mount in mounts {
@@ -66,7 +68,7 @@ pub fn share_hooks(
     lines.join("\n")
 }
 
-/// Returns the versions to try, in order. The kernel negotiates only those of SMB.
+/// Returns the protocol versions to try, in order. The kernel negotiates the version for SMB, but not for NFS.
 fn versions(share: &Share) -> &str {
     match (share.protocol, share.version.as_deref()) {
         (Protocol::Nfs, None) => "4.2,4.1,4.0,3",
@@ -90,7 +92,7 @@ fn fstab_fields(mount: &ShareMount<'_>, secrets: &SecretMap) -> String {
 }
 
 fn smb_options(share: &Share, secrets: &SecretMap) -> String {
-    // These modes exist only on the member. The server checks the rights of the account.
+    // These modes apply only on the member. The SMB server still checks the account's permissions.
     let modes = match share.owner {
         Some(_) => "file_mode=0664,dir_mode=0775",
         None => "file_mode=0666,dir_mode=0777",
@@ -116,7 +118,7 @@ fn smb_options(share: &Share, secrets: &SecretMap) -> String {
     format!("{SMB_OPTIONS}{inodes},{modes}{}", String::from_iter(values))
 }
 
-/// Writes all bytes but letters and digits in octal, as `/etc/fstab` allows.
+/// Escapes every byte except ASCII letters and digits in octal, as `/etc/fstab` allows.
 fn escape(text: &str) -> String {
     let escape = |byte: u8| {
         if byte.is_ascii_alphanumeric() {

@@ -1,4 +1,5 @@
-//! The attributes of the agent app that say what the agent may do by itself. A change starts no rollout.
+//! Validates the attributes that say what the agent, our daemon in the cluster, may do by itself. They belong to the
+//! app that runs the agent. Changing them starts no rollout.
 
 pub mod receiver;
 pub mod window;
@@ -34,10 +35,10 @@ pub struct AgentSettings {
     pub notify: Option<Notify>,
     /// The port at which each member serves the status page.
     pub status_port: Option<u16>,
-    /// The host names to which the status page answers besides addresses. `None` for all names.
+    /// The host names that the status page accepts in a request, in addition to IP addresses. `None` accepts all names.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub status_hosts: Option<Vec<String>>,
-    /// The time between two lookups of an image with `track = "auto"`, if it is not the default.
+    /// How often the agent looks up an image with `track = "auto"`. `None` means the default interval.
     pub image_check_interval: Option<Duration>,
 }
 
@@ -45,7 +46,8 @@ pub struct AgentSettings {
 pub struct Notify {
     /// The value of `notify_wo_version`.
     pub version: u64,
-    /// The revision's profile stores this under a config key of its own, so it never reaches an OpenTofu state.
+    /// The revision's Incus profile stores the receiver under a separate config key, so it never reaches an OpenTofu
+    /// state.
     #[serde(skip)]
     pub receiver: Option<Receiver>,
 }
@@ -55,7 +57,8 @@ pub struct Notify {
 pub struct Joiner {
     pub certificate: String,
     pub key_version: Option<u64>,
-    /// The revision's profile stores the key under a config key of its own, so it never reaches an OpenTofu state.
+    /// The revision's Incus profile stores the private key under a separate config key, so it never reaches an OpenTofu
+    /// state.
     #[serde(skip)]
     pub key: Option<Secret>,
 }
@@ -145,7 +148,7 @@ impl DeclaredAgentSettings {
                 "joiner_certificate",
                 self.joiner_certificate.known().is_some(),
                 "joiner_key_wo",
-                // A state has only the version of a write-only value.
+                // An OpenTofu state has only the version of a write-only value, so the version also counts as a key.
                 self.joiner_key == Given::Absent && self.joiner_key_version == Given::Absent,
             ),
             (

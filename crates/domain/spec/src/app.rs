@@ -292,8 +292,9 @@ impl AppSpec {
 
     /// Returns how a new generation replaces the old one.
     ///
-    /// A collector with a service stops first, because its successor then gets the same address. The kernel keeps
-    /// forwarding the datagrams of a UDP socket to their first target, and a syslog sender never opens another socket.
+    /// A log collector (type `alloy`) with a service stops its old workload first, so that the new one gets the same
+    /// address. The kernel keeps forwarding the datagrams of a UDP socket to their first target, and a syslog sender
+    /// never opens another socket.
     pub fn strategy(&self) -> Strategy {
         if self.is_collector_with_service() {
             Strategy::StopReplace

@@ -1,5 +1,5 @@
-//! The attribute `notify_wo`: where notifications and the heartbeat go. Its URLs are secrets, because most services
-//! put the credential into the path.
+//! Validates the attribute `notify_wo`, which says where the agent sends notifications and its heartbeat. The URLs are
+//! secrets, because most services put the credential into the path.
 
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -72,7 +72,7 @@ pub struct DeclaredReceiver {
 }
 
 impl DeclaredReceiver {
-    /// Returns `None` if a value is unknown or invalid. No issue quotes a value.
+    /// Returns `None` if a value is unknown or invalid. The issues never quote a value, because it may be a secret.
     pub fn read(&self, issues: &mut Vec<Issue>) -> Option<Receiver> {
         let before = issues.len();
         if !self.url.is_set() && !self.heartbeat_url.is_set() {

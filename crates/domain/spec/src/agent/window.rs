@@ -1,4 +1,4 @@
-//! The weekly times at which the agent may reboot members.
+//! The maintenance window: the weekly times at which the agent may reboot members and update images.
 
 use serde::{Deserialize, Serialize};
 
@@ -18,7 +18,7 @@ pub struct Window {
 }
 
 impl Window {
-    /// `local` is the time in the window's zone, counted like a UTC time.
+    /// Whether the window is open at `local`, which is the Unix time plus the UTC offset of the window's time zone.
     pub fn is_open(&self, local: Moment) -> bool {
         let minutes = local.0.div_euclid(60_000);
         let (day, minute) = (minutes.div_euclid(24 * 60), minutes.rem_euclid(24 * 60));

@@ -1,5 +1,6 @@
-//! The default image of an agent app. The image ships with the provider, and its alias is `homelab-agent/VERSION`. A
-//! fingerprint can't identify the image, because two builds of one version have different fingerprints.
+//! The default image of the app that runs our agent, and the names of the agent container's Incus devices. The image
+//! ships with the provider, and its alias is `homelab-agent/VERSION`. A fingerprint can't identify the image, because
+//! two builds of one version have different fingerprints.
 
 use sha2::{Digest as _, Sha256};
 
@@ -33,24 +34,25 @@ pub const LAN_NIC: &str = "homelab-lan";
 /// The NIC on the agents' own bridge, through which an agent checks workloads.
 pub const BRIDGE_NIC: &str = "homelab-nat";
 
-/// The NIC through which an agent sends commands to the kernel's table of network leases.
+/// The NIC through which an agent sends commands to the kernel's table of network leases. A network lease is the time
+/// for which a member passes the packets of an app with `failover = "auto"`.
 pub const GATE_NIC: &str = "homelab-gate";
 
-/// The NIC on which the answers of that table arrive.
+/// The NIC on which an agent receives the replies to its commands to the table of network leases.
 pub const ECHO_NIC: &str = "homelab-echo";
 
-/// The disk with the folder in which a member's agents keep their network leases.
+/// The disk device that mounts the folder in which a member's agents store their network leases.
 pub const LEASE_DEVICE: &str = "homelab-lease";
 
-/// The name prefix of the proxy devices through which an agent's member connects for it.
+/// The name prefix of the proxy devices through which an agent opens connections from its member.
 pub const TUNNEL_PREFIX: &str = "homelab-tunnel-";
 
 /// The proxy device through which an agent reads the leases of sanlock.
 pub const SANLOCK_DEVICE: &str = "homelab-sanlock";
-/// The disk with the log folder of Incus.
+/// The disk device that mounts the log folder of Incus.
 pub const LOGS_DEVICE: &str = "homelab-logs";
 
-/// The proxy device that leads from a port of the member to the status page.
+/// The proxy device that forwards a port of the member to the status page.
 pub const STATUS_DEVICE: &str = "homelab-status";
 
 /// Whether an agent adds the device with this name to its own container while it runs.

@@ -62,7 +62,7 @@ pub const MAX_REPLICAS: u32 = 999;
 /// The attributes of `homelab_app` as the user wrote them, before validation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct Declared {
-    /// What the messages call the resource.
+    /// The word that messages use for the resource.
     #[serde(skip)]
     pub noun: Noun,
     pub name: Given<String>,

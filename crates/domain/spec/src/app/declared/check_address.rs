@@ -1,4 +1,4 @@
-//! Validates `health.address`.
+//! Validates `health.address`, which sets the IP address that an HTTP or TCP health check connects to.
 
 use std::net::Ipv4Addr;
 

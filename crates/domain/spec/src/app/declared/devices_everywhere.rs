@@ -1,4 +1,4 @@
-//! Validates `workload.devices_everywhere`.
+//! Validates `workload.devices_everywhere`, the list of a workload's hardware devices that other members have too.
 
 use std::collections::BTreeSet;
 

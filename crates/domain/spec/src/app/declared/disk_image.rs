@@ -7,7 +7,7 @@ use crate::value::given::Given;
 use crate::value::issue::{Issue, Step, attribute};
 
 impl Declared {
-    /// Returns the disk image, if the app has a known and valid one. The spec doesn't say where it comes from.
+    /// Returns the disk image, if the app has a known and valid one. The spec doesn't record the image's file or URL.
     pub fn disk_image(&self) -> Option<DiskImage> {
         read(self.image.known()?, &mut Vec::new())
     }

@@ -1,5 +1,6 @@
-//! Refuses host ports, fixed addresses and passthrough devices that two workloads of one app would need at once.
-//! Preflight checks the devices of profiles and of other instances, because that needs the cluster.
+//! Refuses host ports, fixed addresses and passthrough devices that two workloads of one app would need at once. The
+//! devices of profiles and of other instances must be read from the cluster, so the preflight before a rollout checks
+//! those.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Validates `files`.
+//! Validates `files`, the files that are written into each workload of an app.
 
 use std::collections::BTreeMap;
 

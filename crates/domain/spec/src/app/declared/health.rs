@@ -9,7 +9,7 @@ use crate::value::duration;
 use crate::value::given::Given;
 use crate::value::issue::{Issue, Step};
 
-/// The highest `interval`.
+/// The maximum value of `interval`.
 const MAX_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
 
 pub fn read(

@@ -1,4 +1,5 @@
-//! Runs a rolling reboot. `domain_automation::reboot` makes the decisions.
+//! Runs a rolling reboot, also called a round: reboots members one at a time. `domain_automation::reboot` makes the
+//! decisions.
 
 mod round;
 
@@ -47,7 +48,7 @@ pub fn check(cluster: &Cluster, snapshot: &Snapshot) -> Result<(), RebootError> 
     }
 }
 
-/// Reboots `members` in this order, for a person. If the process is killed, the agent continues.
+/// Reboots `members` in this order, for the CLI. If the process is killed, the agent continues.
 pub async fn run(
     context: &Context,
     members: Vec<String>,
@@ -114,7 +115,7 @@ async fn begin(
     Ok((name, record))
 }
 
-/// Returns `None` if the member doesn't run IncusOS.
+/// Reads a member's IncusOS environment and update state. Returns `None` if the member doesn't run IncusOS.
 pub(crate) async fn read_os(
     cluster: &Cluster,
     snapshot: &Snapshot,

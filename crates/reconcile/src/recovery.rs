@@ -1,4 +1,5 @@
-//! Stores the evidence that a member is off. The acting agent then recovers the member's workloads.
+//! Fences a member, which means storing the evidence that it is off. The acting agent then recovers the member's
+//! workloads.
 
 use core::time::Duration;
 use std::io::ErrorKind;
@@ -17,7 +18,7 @@ use crate::error::Error;
 use crate::snapshot::{self, Snapshot};
 use crate::store::{history, note};
 
-/// How long a machine gets to show that it is running.
+/// The timeout for a connection attempt that tests whether a machine is running.
 const PROBE_TIME: Duration = Duration::from_secs(3);
 
 /// Why a member can't be fenced.
@@ -35,11 +36,11 @@ pub enum FenceError {
     Cluster(#[from] Error),
 }
 
-/// What has come back from an attempt to connect.
+/// The result of a connection attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Answer {
     Accepted,
-    /// A refusal comes from a kernel that runs, and so may its containers.
+    /// The connection was refused. So the kernel is running, and its containers may be too.
     Refused,
     Nothing,
 }
@@ -58,7 +59,7 @@ pub async fn probe(address: String) -> Answer {
     Answer::Nothing
 }
 
-/// Whether `probe` reaches a member that is online. Otherwise the silence of another member says nothing.
+/// Whether `probe` reaches any online member. If not, a failed probe doesn't show that another member is off.
 pub async fn reaches_members(snapshot: &Snapshot, probe: impl AsyncFn(String) -> Answer) -> bool {
     let listing = &snapshot.listing;
     let online = listing.urls.iter();
@@ -83,7 +84,8 @@ pub async fn check(
         .urls
         .get(member)
         .map_or("", |url| url.trim_start_matches("https://"));
-    // Another member may hold the address of an app and refuse connections, so only an accepted one counts there.
+    // At an app's address, only an accepted connection counts. A refusal may come from another member that now holds
+    // the address.
     let endpoints = domain_protection::recovery::endpoints(&snapshot.fleet, member)
         .into_iter()
         .map(|endpoint| (endpoint.to_string(), false));
@@ -108,7 +110,7 @@ pub async fn check(
     Ok(outage.clone())
 }
 
-/// Fences a member. Checks it again first, because the person may have taken minutes to answer.
+/// Fences a member. Checks it again first, because the user may have taken minutes to confirm.
 pub async fn confirm(
     context: &Context,
     member: &str,
@@ -119,7 +121,7 @@ pub async fn confirm(
     Ok(store_fence(cluster, member, outage, author, None).await?)
 }
 
-/// Fences a member whose leases are dead. Any agent may do this, because the record only states a fact.
+/// Fences a member whose sanlock leases are dead. Any agent may do this, because the record only states a fact.
 pub async fn fence_by_lease(cluster: &Cluster, suspect: &Suspect) -> Result<(), Error> {
     let author = Author {
         name: domain_fleet::store::fence::SANLOCK.to_owned(),

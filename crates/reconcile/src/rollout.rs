@@ -107,7 +107,7 @@ pub(crate) struct Converged {
     pub(crate) rollout_record: RolloutRecord,
     /// The sequence number of the rollout record.
     pub(crate) record_number: u64,
-    /// Whether the rollout has left out a replica that the agent was not allowed to change.
+    /// Whether the rollout skipped a replica that the agent was not allowed to change.
     pub(crate) is_partial: bool,
 }
 
@@ -287,7 +287,7 @@ impl<'a> Rollout<'a> {
         }
     }
 
-    /// Whether the app has got its kept root disk, and so needs no image any more.
+    /// Whether the app's kept root disk already exists, so that the app no longer needs its image.
     async fn has_used_image(&self) -> Result<bool, Error> {
         if !self.spec.keeps_root_disk() {
             return Ok(false);

@@ -1,4 +1,5 @@
-//! Plans and starts restores and failovers.
+//! Plans and starts restores and failovers. A restore brings a unit (an app, or a stack with its apps) back to a point,
+//! which is an earlier state of its data. A failover restores the newest copy after the unit's member has failed.
 
 use domain_fleet::data::point::Point;
 use domain_fleet::moves::MoveRecord;
@@ -30,7 +31,7 @@ pub async fn plan(
     plan_request(context, unit, point, options, None).await
 }
 
-/// `failover` is the outage of a failover, and `None` for a restore.
+/// For a failover, `failover` identifies the member's outage by its last heartbeat. It is `None` for a restore.
 async fn plan_request(
     context: &Context,
     unit: &Unit,
@@ -59,7 +60,7 @@ async fn plan_request(
     let mut record = request
         .plan(&site, &context.author(), run)
         .map_err(|reasons| Error::refused(reasons.join("; ")))?;
-    // A failover has nothing to lose by trying.
+    // A failover skips this check, because it has nothing to lose by trying.
     if let Some(restore) = record.restore.as_mut().filter(|_| !is_failover) {
         let volumes = restore
             .new_volumes(&site, unit, &record.copy, Role::Clone)
@@ -76,8 +77,8 @@ async fn plan_request(
     Ok((site, record))
 }
 
-/// Restores a point for a person. Ends an unfinished move or restore of the unit first, or replaces one that
-/// can't continue.
+/// Restores a point for the CLI. First ends an unfinished move or restore of the unit, or replaces one that can't
+/// continue.
 pub async fn run(
     context: &Context,
     unit: &Unit,
@@ -102,7 +103,7 @@ pub async fn run(
     run::with_heartbeat(&context.cluster, Box::pin(restoring)).await
 }
 
-/// Restarts a unit from its newest copy, if that is still due.
+/// Restarts a unit from its newest copy, if the failover is still due.
 pub(super) async fn fail_over(context: &Context, unit: &Unit) -> Result<(), Error> {
     let snapshot = retry_transient(|| read_basic(&context.cluster)).await?;
     let view = snapshot.view(&context.cluster.project);
@@ -133,11 +134,12 @@ pub(super) async fn fail_over(context: &Context, unit: &Unit) -> Result<(), Erro
     if let Some(restore) = &mut record.restore {
         restore.is_automatic = lease.is_some();
     }
-    // The record must follow the one that `due` has seen.
+    // Pass the fleet state that `due` has read, so that the new record directly follows the one that was checked.
     moves::begin(context, record, &snapshot.fleet, &moves::log).await
 }
 
-/// Only the record of a move says which of its snapshots and old volumes are good, and a restore is about to replace that record.
+/// Keeps the surviving data of an unfinished move as rescue volumes. Only the move's record says which of its snapshots
+/// and old volumes are good, and the restore is about to replace that record.
 async fn keep_data_of_move(context: &Context, unit: &Unit, site: &Site) -> Result<(), Error> {
     let moving = site.fleet.moves.get(unit);
     if let Some(point) = moving.and_then(|(_, moving)| moving.surviving_data(site)) {
@@ -146,7 +148,7 @@ async fn keep_data_of_move(context: &Context, unit: &Unit, site: &Site) -> Resul
     Ok(())
 }
 
-/// Lets applies use the image again that a restore of `app` has left. Returns false if they refuse none.
+/// Lets applies use the image again that `app` ran before a restore. Returns false if no image of `app` is blocked.
 pub async fn allow_image(context: &Context, app: &str) -> Result<bool, Error> {
     let fleet = store::read_fleet(&context.cluster).await?;
     let Some((unit, _)) = fleet

@@ -1,4 +1,5 @@
-//! Runs a restore test for a person or as the agent, and records its result.
+//! Runs a restore test for the CLI or the agent, and records its result. The test restores a unit's data into temporary
+//! volumes, and checks that copies of its apps become healthy on an isolated bridge.
 
 mod apps;
 
@@ -56,7 +57,7 @@ pub async fn plan(
     Ok((site, plan))
 }
 
-/// Runs a test, and deletes all that it has created. Records the result if the point was the unit's newest backup.
+/// Runs a test, and deletes everything that it created. Records the result if the point was the unit's newest backup.
 pub async fn run(
     context: &Context,
     site: &Site,
@@ -110,7 +111,7 @@ async fn execute(
         "Restoring {} into temporary volumes",
         restore.point
     )));
-    // The bridge comes first, so that a refusal wastes no download.
+    // Create the bridge first, so that no download is wasted if that fails.
     bridge::isolated::create(
         &context.cluster,
         &Scratch::profile_name(&copy.id),
@@ -137,7 +138,8 @@ async fn execute(
     apps::start_and_check(fence, &sandbox).await
 }
 
-/// Stores `result` and returns it. A test that was stopped or disturbed says nothing about the backup.
+/// Stores `result` and returns it. Doesn't store a cancellation, a transient error or a takeover by another process,
+/// because these say nothing about the backup.
 async fn record(
     context: &Context,
     unit: &Unit,

@@ -48,7 +48,7 @@ pub(crate) async fn run(context: &Context, unit: &Unit) -> Result<(), Error> {
             }
             workload::delete(fence, &instance.name, Duration::ZERO).await?;
         }
-        // A delete whose answer was lost counts as done.
+        // A delete whose response was lost is treated as successful, so check that the workloads are really gone.
         if observe::has_any(
             cluster,
             &Vec::from_iter(stale.workloads.values().flatten().cloned()),

@@ -1,4 +1,5 @@
-//! Records a scratch space before anything is created in it, and deletes it afterwards.
+//! Manages scratch spaces: the temporary instances, volumes and bridge of one operation, such as a restore test. A
+//! record is stored before any of them is created, so that they can be found and deleted afterwards.
 
 use core::time::Duration;
 
@@ -17,7 +18,8 @@ use crate::store::{note, run};
 use crate::volume::copies;
 use crate::{clock, observe, store, workload};
 
-/// Runs `work`, which may create things with this `id`. If the process is killed, the agent deletes them.
+/// Runs `work`, and then deletes the resources that it created with this `id`. If the process is killed, the agent
+/// deletes them.
 pub(super) async fn with<T, E: From<Error>>(
     context: &Context,
     unit: &Unit,

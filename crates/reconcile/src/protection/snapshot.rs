@@ -22,7 +22,8 @@ use crate::volume::configure;
 use crate::volume::copies::{self, location};
 use crate::{clock, store};
 
-/// A unit's live volumes, each with the id of its data. A process holds this for one snapshot of a unit at a time.
+/// The live volumes of a unit that is about to get a snapshot, each tagged with the id of its data. Holds the unit's
+/// snapshot lock, so a process has only one `Subject` per unit until the lock is released.
 pub(super) struct Subject {
     pub(super) site: Site,
     pub(super) volumes: Vec<StoredVolume>,
@@ -48,7 +49,8 @@ impl Subject {
         let (mut volumes, excluded) = (site.data_volumes(unit), site.excluded_volumes(unit));
         let record = site.fleet.data_of(unit).cloned().unwrap_or_default();
         for volume in &mut volumes {
-            // ZFS refuses its key while the data exceeds `size`. The snapshot matters more than any of these keys.
+            // Only log a failure, because the snapshot matters more than these config keys. ZFS, for example, rejects
+            // its key while the data exceeds `size`.
             for key in site.missing_keys(volume) {
                 match configure(
                     &Fence::new(context),
@@ -74,7 +76,7 @@ impl Subject {
         let data_id = record.data_id(&Vec::from_iter(
             kept.iter().map(|volume| (**volume).clone()),
         ));
-        // A new volume gets its id last, so that an interruption leaves the sign that the data is new.
+        // Tag volumes without an id last. After an interruption, the missing id then still shows that the data is new.
         kept.sort_by_key(|volume| !volume.config.contains_key(DATA_ID));
         for volume in kept
             .iter_mut()
@@ -160,21 +162,21 @@ impl Subject {
         }
     }
 
-    /// Lets the next snapshot of the unit begin.
+    /// Releases the lock, so that the unit's next snapshot can begin.
     pub(super) fn release(&mut self) {
         self.turn = None;
     }
 }
 
-/// Deletes our snapshots of `volumes` that the record no longer needs. Leaves that to a running copy, which would fail
-/// without a snapshot that it has listed.
+/// Deletes our snapshots of `volumes` that the record no longer needs. Does nothing while a copy is running: the copy
+/// would fail if a snapshot that it has listed disappeared, and it prunes afterwards.
 pub(super) async fn prune(
     context: &Context,
     unit: &Unit,
     volumes: &[StoredVolume],
 ) -> Result<(), Error> {
     let (cluster, fence) = (&context.cluster, &Fence::new(context));
-    // List the snapshots first. Each one is on record before it is taken.
+    // List the snapshots before reading the record. Each is recorded before it is taken, so the record covers the list.
     let lists = try_join_all(
         (0..volumes.len()).map(|index| copies::snapshots(cluster, location(&volumes[index]))),
     )
@@ -196,7 +198,7 @@ pub(super) async fn prune(
     Ok(())
 }
 
-/// Logs the failure of a clean-up, which the next run repeats.
+/// Logs a failed clean-up. The next run retries it.
 pub(crate) fn log_leftover(unit: &Unit, result: Result<(), Error>) {
     if let Err(error) = result {
         tracing::warn!(

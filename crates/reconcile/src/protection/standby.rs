@@ -1,4 +1,5 @@
-//! Runs one round of a standby copy: takes a snapshot, refreshes the copies, and records the snapshot as good.
+//! Copies a unit's volumes to its standby, the member that keeps copies for a failover. One round takes a snapshot,
+//! refreshes the set of copies (one per volume), and records the snapshot as good.
 
 pub(crate) mod loan;
 
@@ -24,7 +25,8 @@ use crate::{clock, image, store};
 
 pub(super) async fn run(context: &Context, unit: &Unit) -> Result<(), Error> {
     match Box::pin(run_round(context, unit)).await {
-        // Each further refresh of that set would fail too. The round has not ended, so the next one begins a new set.
+        // Every further refresh of this set would fail too. The round is still recorded as unfinished, so the retry
+        // starts a new set.
         Err(Error::Incus(error)) if error.lacks_parent_snapshot() => {
             Box::pin(run_round(context, unit)).await
         }
@@ -89,7 +91,8 @@ async fn run_round(context: &Context, unit: &Unit) -> Result<(), Error> {
     result
 }
 
-/// The record has the result, so that the next acting agent doesn't unpack the images again.
+/// Unpacks the unit's images on the standby. Records which ones, so that the next acting agent doesn't unpack them
+/// again.
 async fn preload(
     context: &Context,
     unit: &Unit,
@@ -120,7 +123,7 @@ async fn first_with_room(
     subject: &Subject,
     members: Vec<String>,
 ) -> Result<String, Error> {
-    // An earlier standby may still have displaced copies.
+    // Free space first: an earlier standby may still hold copies that newer ones have replaced.
     log_leftover(unit, drop_unused(context, unit, subject).await);
     let mut reasons = Vec::new();
     for member in members {
@@ -154,7 +157,7 @@ async fn prepare(
     match_snapshots(context, unit, copy).await
 }
 
-/// Gives the existing copies room for the data of the live `volumes`.
+/// Resizes the existing copies, so that the data of the live `volumes` fits.
 async fn resize(
     context: &Context,
     site: &Site,

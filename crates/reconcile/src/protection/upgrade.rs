@@ -1,4 +1,4 @@
-//! Takes the snapshot before an upgrade, and keeps the one before a failed upgrade.
+//! Takes a snapshot of a unit's data before an upgrade, and keeps that snapshot if the upgrade fails.
 
 use domain_fleet::data::point::PointKind;
 use domain_fleet::store::failed_upgrades::FailedUpgrades;
@@ -21,7 +21,8 @@ use crate::store::note;
 use crate::volume::copies::location;
 use crate::volume::counted_bytes;
 
-/// Protects the data before `spec` replaces the revision of `before`. The apps of a stack share a snapshot in one `run`.
+/// Takes a snapshot, if needed, before `spec` replaces the revision of `before`. Apps of a stack that are upgraded in
+/// the same `run` share one snapshot.
 pub(crate) async fn prepare(
     context: &Context,
     spec: &AppSpec,
@@ -41,7 +42,8 @@ pub(crate) async fn prepare(
         }
         return Ok(());
     };
-    // After another apply, the caller's next step fails with the right message.
+    // Ignore a failure if another apply has published a revision. The caller's next step then fails with the right
+    // message.
     let is_overtaken = |now: &Fleet| {
         let record = now.apps.get(&spec.name);
         record.is_some_and(|record| record.revision() != before.revision())
@@ -56,7 +58,8 @@ pub(crate) async fn prepare(
     Ok(())
 }
 
-/// Protects a root disk that this revision both claims and changes. [`prepare`] covers all later changes.
+/// Takes a snapshot before the first edit of a root disk, if the same revision also starts to keep that disk.
+/// [`prepare`] covers all later changes.
 pub(crate) async fn before_first_edit(context: &Context, spec: &AppSpec) -> Result<(), Error> {
     let record = crate::store::read_fleet(&context.cluster)
         .await?
@@ -74,7 +77,8 @@ pub(crate) async fn before_first_edit(context: &Context, spec: &AppSpec) -> Resu
     .await
 }
 
-/// Protects the data of `unit` before an apply runs a job. The apps that this apply upgrades later share the snapshot.
+/// Takes a snapshot of `unit`, if needed, before an apply runs a job. The apps that this apply upgrades later share the
+/// snapshot.
 pub(crate) async fn before_job(context: &Context, unit: &Unit) -> Result<(), Error> {
     let fleet = crate::operation::before_apply(context, unit).await?;
     if let Some(reason) = upgrade::before_job(unit, &fleet) {
@@ -83,7 +87,8 @@ pub(crate) async fn before_job(context: &Context, unit: &Unit) -> Result<(), Err
     Ok(())
 }
 
-/// Records the snapshot before the app's current upgrade, if that has not succeeded. The next revision hides the failure.
+/// If the app's current upgrade has not succeeded, records the snapshot from before it as one to keep. Once the next
+/// revision exists, the failure is no longer visible.
 pub(crate) async fn keep_failed(cluster: &Cluster, app: &str, fleet: &Fleet) -> Result<(), Error> {
     match FailedUpgrades::next(fleet, app) {
         None => Ok(()),
@@ -136,7 +141,7 @@ async fn take_snapshot(
     is_needless: impl Fn(&Fleet) -> bool,
 ) -> Result<(), Error> {
     let subject = loop {
-        // The operations come first, so that one that ends in between is not missed.
+        // Read the operations before the instances, so that an operation that ends in between is not missed.
         let switching = retry_transient(|| switching_instances(&context.cluster)).await?;
         let subject = Subject::read(context, unit).await?;
         if subject.volumes.is_empty()

@@ -1,4 +1,4 @@
-//! The loop of a rolling reboot. Each turn reads the stored record, so another process can continue at any time.
+//! The loop of a rolling reboot. Each iteration reads the stored record, so another process can take over at any time.
 
 use core::time::Duration;
 
@@ -22,13 +22,14 @@ use crate::store::{history, series};
 use crate::workload::unguarded;
 
 const PAUSE: Duration = Duration::from_secs(2);
-/// A request to a member that is off hangs until Incus lists the member as offline.
+/// The timeout for a request to the rebooting member. Without it, the request would hang until Incus lists the member
+/// as offline.
 const ANSWER_TIME: Duration = Duration::from_secs(5);
 
 pub(super) struct Round<'a> {
     context: &'a Context,
     on_progress: OnProgress<'a>,
-    /// The record as this process has last seen it, and its name.
+    /// The record that this process last read or wrote, and its name.
     stored: Option<(RevisionName, RebootRecord)>,
     seen: Sighting,
     healthy_since: Option<Instant>,
@@ -47,7 +48,8 @@ impl<'a> Round<'a> {
         }
     }
 
-    /// `first` is the record with which this process has begun the round. Ctrl-C must end it even before the first turn.
+    /// Runs the loop. `first` is the record with which this process began the round, so that Ctrl-C can end the round
+    /// even before the first iteration.
     pub(super) async fn run(
         mut self,
         first: Option<(RevisionName, RebootRecord)>,
@@ -84,7 +86,7 @@ impl<'a> Round<'a> {
         Err(RebootError::Cancelled)
     }
 
-    /// Makes one step. Returns the result of the round once this process has nothing more to do.
+    /// Runs one iteration. Returns the result of the round once this process has nothing more to do.
     async fn turn(&mut self) -> Result<Option<Result<(), RebootError>>, Error> {
         let cluster = &self.context.cluster;
         let snapshot = snapshot::read(cluster).await?;
@@ -149,7 +151,8 @@ impl<'a> Round<'a> {
         Ok(None)
     }
 
-    /// Returns the result of a round whose record is gone. The agent may have ended it while this process was cut off.
+    /// Returns the result of a round whose record is gone. The agent may have ended it while this process was
+    /// disconnected.
     fn ended_elsewhere(&self, snapshot: &Snapshot) -> Result<(), RebootError> {
         let (Some((_, last)), None) = (&self.stored, self.context.agent()) else {
             return Ok(());
@@ -164,7 +167,7 @@ impl<'a> Round<'a> {
         }
     }
 
-    /// Returns the phase that follows the move.
+    /// Moves a unit to its standby. Returns the round's next phase.
     async fn move_unit(&mut self, request: &Request) -> Result<Phase, Error> {
         let Request { unit, to, .. } = request;
         self.say(format!("Moving {unit} to its standby {to}"));
@@ -276,7 +279,7 @@ impl<'a> Round<'a> {
                 .because(error),
         )
         .await;
-        // The agent leaves the record, so that the status shows the failure. A person's next turn deletes it.
+        // The agent keeps the record, so that the status shows the failure. The CLI deletes it in its next iteration.
         Ok(self
             .context
             .agent()

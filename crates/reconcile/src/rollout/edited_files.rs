@@ -1,4 +1,4 @@
-//! Reads the declared files that an app has edited.
+//! Reads the declared files that an app has edited at run time, inside its workloads.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ use crate::error::Error;
 use crate::observe::facts;
 use crate::{observe, store};
 
-/// An app may write more than a declaration can hold.
+/// The size limit for reading an edited file. An app may grow a file beyond the limit for declared files.
 const MAX_EDITED_BYTES: usize = 16 * MAX_FILE_BYTES;
 
 /// Returns the content of a file, if the app has edited it in the workload `name`.
@@ -61,7 +61,8 @@ pub(crate) async fn edited_workloads(
     Ok(names)
 }
 
-/// Returns the path of each edited file that a change to `spec` would overwrite. `secrets` is `None` if they stay.
+/// Returns the path of each edited file that a change to `spec` would overwrite. `secrets` is `None` if they don't
+/// change.
 pub async fn overwritten(
     cluster: &Cluster,
     spec: &AppSpec,

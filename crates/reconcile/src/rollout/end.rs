@@ -32,7 +32,8 @@ impl Rollout<'_> {
             error => !(error.is_overtaken() || error.is_unanswered() || error.is_unavailable()),
         };
         let mut rollout_record = self.rollout_record.clone();
-        // The agent doesn't repeat a failed attempt to spread an app.
+        // Clear the planned relocations, so that the agent doesn't retry a failed attempt to spread the app across
+        // members.
         rollout_record.relocations.clear();
         if self.scope == Scope::Declared && self.found.progress() != Progress::Done {
             rollout_record.record_failed_attempt(&reason(error, [&self.secrets]), clock::now());

@@ -34,9 +34,9 @@ struct Candidate {
     app: TestApp,
     trial: Trial,
     sighting: Sighting,
-    /// Why its last start has failed. Incus also reports that for a program that exits at once.
+    /// Why its last start failed. Incus also reports a failed start if the program exits at once.
     start_error: Option<String>,
-    /// What it has printed before its last restart. A start empties the console.
+    /// Its output from before the last restart, saved because a start clears the console.
     earlier_output: String,
 }
 

@@ -1,4 +1,5 @@
-//! Lets a move wait for a running round, and borrow the standby's set of copies.
+//! Lets a move reuse the copies on the unit's standby, so that it doesn't have to send all data again. The move first
+//! waits for a running copy round to end.
 
 use core::time::Duration;
 
@@ -17,7 +18,8 @@ use crate::store;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Returns the standby's set, if the move can continue it. The move's record must exist, so that no new round begins.
+/// Returns the standby's set of copies, if the move can reuse it. The move's record must already be stored, because
+/// that keeps a new copy round from starting.
 pub(crate) async fn borrow(
     fence: &Fence<'_>,
     moving: &MoveRecord,

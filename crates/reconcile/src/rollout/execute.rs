@@ -50,9 +50,9 @@ pub(crate) struct Template<'a> {
     pub(crate) last_good: Option<&'a AppSpec>,
     /// The secrets of `last_good`.
     pub(crate) last_secrets: Option<&'a Secrets>,
-    /// What the steps were decided on.
+    /// The observation from which the steps were decided.
     pub(crate) observation: &'a Observation,
-    /// The workloads that stay as stopped instances, and are not deleted.
+    /// The workloads to keep as stopped rescue instances instead of deleting them.
     pub(crate) to_rescue: BTreeSet<String>,
     /// The fingerprint of the image for new workloads.
     pub(crate) fingerprint: &'a str,
@@ -60,7 +60,7 @@ pub(crate) struct Template<'a> {
     pub(crate) member_fingerprints: &'a BTreeMap<String, String>,
     pub(crate) render: &'a RenderContext,
     pub(crate) on_loss: OnLoss,
-    /// Whether a new workload stays off.
+    /// Whether new workloads are left stopped.
     pub(crate) is_stopped: bool,
 }
 

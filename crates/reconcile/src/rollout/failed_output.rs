@@ -1,5 +1,5 @@
-//! Reads the output of a failed workload, and keeps its end in the fleet project. That copy is only for display, so its
-//! writes ignore errors.
+//! Reads the output of a failed workload, and stores its tail in the fleet project. That copy is only for display, so
+//! write errors are ignored.
 
 use domain_fleet::store::failed_output::FailedOutput;
 use domain_spec::app::AppSpec;
@@ -45,13 +45,13 @@ async fn read(
     name: &str,
     never_ran: bool,
 ) -> Result<String, Error> {
-    // Incus may report a start as done while LXC is giving it up.
+    // Incus may report a successful start while LXC is aborting it.
     let log = if never_ran || spec.image.is_oci() {
         lxc::of_start(cluster, name, spec.workload.kind).await?
     } else {
         String::new()
     };
-    // Any output would be that of an earlier start.
+    // Skip the console, because any output there is from an earlier start.
     if exit::has_failed_to_start(&log) {
         return Ok(exit::start_errors(&log));
     }

@@ -41,7 +41,7 @@ pub(super) enum Goal<'a> {
 /// The result of the last pass.
 pub(super) struct Outcome {
     pub(super) observation: Observation,
-    /// The addresses that the last health checks have seen.
+    /// The addresses that the last health checks found.
     pub(super) addresses: Addresses,
     /// Whether the agent skipped a change to a replica because the agent's policy forbids that change.
     pub(super) is_partial: bool,
@@ -68,7 +68,8 @@ pub(super) struct Passes<'r, 'a> {
     hosts: hosts::Hosts,
     records: record::Attempts,
     addresses: Addresses,
-    /// The volumes of the last pass, if all workloads ran then, and no step has changed a workload or a volume since.
+    /// The cached volumes of the last pass. Set only if all workloads were running then, and no step has changed a
+    /// workload or a volume since.
     volumes: Option<Vec<ObservedVolume>>,
     /// The names of the workloads whose create operation in Incus is known to have ended.
     created: BTreeSet<String>,

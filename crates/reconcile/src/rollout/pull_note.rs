@@ -1,4 +1,4 @@
-//! Stores which download a rollout waits for, so that `homelabctl status` can show its progress.
+//! Stores a note that says which image download a rollout waits for, so that `homelabctl status` can show its progress.
 //!
 //! The note is only for display, so errors are ignored.
 
@@ -11,10 +11,10 @@ use tokio_util::sync::CancellationToken;
 use super::Rollout;
 use crate::store::note;
 
-/// How often the rollout looks for a new download. A shorter download needs no write.
+/// How often the rollout checks for a new download. A download that ends sooner gets no note.
 const INTERVAL: Duration = Duration::from_secs(3);
 
-/// The time limit of a write, so that a silent cluster doesn't hold up Ctrl-C.
+/// The timeout for a write, so that an unresponsive cluster doesn't delay Ctrl-C.
 const WRITE_LIMIT: Duration = Duration::from_secs(10);
 
 impl Rollout<'_> {

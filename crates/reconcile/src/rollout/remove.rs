@@ -85,7 +85,8 @@ impl Removal {
         let mut observation = listing.of_app(app, rollout_record);
         if service::concerns(rollout.spec, rollout_record) {
             let mut network = service::network(cluster, &listing).await?;
-            // The agent deletes the forwards that a failover has left, once that member returns.
+            // Ignore the forwards on a member that the app has failed over from. The agent deletes them once that
+            // member returns.
             for left in listing
                 .instances
                 .iter()
@@ -98,7 +99,7 @@ impl Removal {
             observation.service_state = Some(service::of_app(network, &cluster.project, app));
         }
         observation.pending = removal::pending(&observation, busy);
-        // The agent deletes what a failover has left, once that member returns.
+        // Ignore the workloads that a failover has abandoned. The agent deletes them once their member returns.
         observation
             .unclear
             .retain(|name| !rollout_record.abandoned.contains(name));

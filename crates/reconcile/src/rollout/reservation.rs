@@ -16,7 +16,7 @@ use tokio::time::Instant;
 /// How long a new workload's IP address stays reserved. After this time, Incus lists the workload with its address.
 const ADDRESS_TIME: Duration = Duration::from_secs(60);
 
-/// How long a unit counts for the members that it has chosen. It counts only once when Incus lists it there too.
+/// How long a unit's choice of members stays reserved. The unit isn't counted twice if Incus also lists it there.
 const MEMBER_TIME: Duration = Duration::from_secs(5 * 60);
 
 #[derive(Default)]
@@ -76,7 +76,7 @@ impl Reservations {
         });
         let mut members = Vec::new();
         for step in &decision.steps {
-            // A workload follows its volumes.
+            // A new volume also reserves its member, because the workload will run where its volumes are.
             if let Step::Create { member, .. } | Step::CreateVolume { member, .. } = step {
                 members.extend(member.clone());
             }

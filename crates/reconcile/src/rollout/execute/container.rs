@@ -1,4 +1,5 @@
-//! Gives a stopped OCI container what depends on its instance: the hosts file, and the ids of a named user.
+//! Prepares a stopped OCI container with what can only be computed once the instance exists: its hosts file, and the
+//! uid and gid of a user that is given by name.
 
 use domain_spec::app::AppSpec;
 use domain_spec::app::oci::UserName;
@@ -11,7 +12,7 @@ use crate::cluster::Cluster;
 use crate::context::fence::Fence;
 use crate::error::{Error, RolloutError};
 
-/// The number of bytes that are read of `/etc/passwd` and of `/etc/group`.
+/// The size limit in bytes for reading `/etc/passwd` and `/etc/group`.
 const MAX_SIZE: usize = 1 << 20;
 
 pub(super) fn needs_preparation(spec: &AppSpec, target: &Target) -> bool {
@@ -32,7 +33,8 @@ pub(super) async fn prepare(
         .client
         .send(instance::get(&cluster.project, name))
         .await?;
-    // Another process has started the workload. A new file would not be the mounted one.
+    // Another process has started the workload. The old hosts file is already mounted, so a new one would have no
+    // effect.
     if instance.status != "Stopped" {
         return Ok(());
     }

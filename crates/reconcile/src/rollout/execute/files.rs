@@ -37,7 +37,8 @@ pub(crate) async fn write(fence: &Fence<'_>, name: &str, files: &Files) -> Resul
     Ok(())
 }
 
-/// Gives the new workload `name` each file as its predecessor has edited it, unless the declared content has changed.
+/// Returns `files` with the edits that the predecessor of the new workload `name` has made. An edit is dropped if the
+/// file's declared content has changed.
 pub(super) async fn with_edits(
     template: &Template<'_>,
     place: &Place,
@@ -73,8 +74,8 @@ pub(super) async fn with_edits(
     Ok(files)
 }
 
-/// Keeps the image's version of each file with `write_once`. A new volume gets that version, and the hook must not take
-/// it for the app's own.
+/// Saves the image's version of each file with `write_once`. A new volume is filled with that version, and the hook
+/// must not mistake it for one that the app has written.
 pub(super) async fn keep_originals(
     fence: &Fence<'_>,
     name: &str,
@@ -88,7 +89,7 @@ pub(super) async fn keep_originals(
             Err(error) if error.is_not_found() => continue,
             answer => answer?.content,
         };
-        // If another process has started the workload, the path has led into the volume.
+        // If another process has started the workload, the read above returned the volume's file, not the image's.
         if client.send(instance::get(project, name)).await?.status != "Stopped" {
             break;
         }

@@ -1,4 +1,4 @@
-//! Gives a new volume what the previous workload has written to its path.
+//! Fills a newly declared volume with the files that the previous workload wrote at the volume's mount path.
 //!
 //! The files go into the root disk of the new workload. At its first start, Incus copies them into the empty volume.
 
@@ -67,12 +67,12 @@ pub(super) async fn fill(
         }
         let from = Tree::of_instance(cluster, &old.name).await?;
         let to = Tree::of_instance(cluster, name).await?;
-        // If another process has started the workload, the path leads into the volume.
+        // If another process has started the workload, the volume is already mounted at the path.
         if client.send(instance::get(project, name)).await?.status != "Stopped" {
             return Ok(());
         }
         fence.check_now().await?;
-        // A declared file may be a secret, which doesn't belong into backups.
+        // Skip declared files. They may be secrets, which must not end up in backups.
         let is_declared = |path: &str| before.files.contains_key(path);
         from.copy(&to, path, is_declared).await.map_err(|error| {
             Error::refused(format!(
@@ -84,7 +84,7 @@ pub(super) async fn fill(
     Ok(())
 }
 
-/// Anything but a folder has nothing to copy.
+/// Whether there is nothing to copy: `file` is a regular file, or a folder that holds at most `lost+found`.
 fn is_empty(file: &File) -> bool {
     match &file.content {
         Content::Folder(names) => names.iter().all(|name| name == LOST_AND_FOUND),

@@ -16,10 +16,11 @@ type Device = BTreeMap<String, String>;
 
 type Devices = BTreeMap<String, Device>;
 
-/// Incus may still change the volatile keys of a workload that has just stopped.
+/// How many times a patch is tried. It can conflict, because Incus may still change the volatile keys of a workload
+/// that has just stopped.
 const ATTEMPTS: usize = 5;
 
-/// The name under which config keys are saved beside the devices. No device has it.
+/// The pseudo device name under which config keys are saved beside the device settings. No real device has this name.
 const SAVED_CONFIG: &str = "";
 
 /// A change of a stopped workload.
@@ -27,7 +28,7 @@ const SAVED_CONFIG: &str = "";
 struct Patch {
     devices: Devices,
     config: Device,
-    /// All values that a rollback gives back.
+    /// All values that a rollback restores.
     saved: Devices,
 }
 
@@ -83,7 +84,7 @@ async fn update(
         if patch.devices.is_empty() && patch.config.is_empty() {
             return Ok(());
         }
-        // The request may arrive late, when a rollback has started the workload again.
+        // Send the ETag, because the request may arrive late, after a rollback has started the workload again.
         let request = tagged.unless_changed(patch.request(fence, &tagged.instance));
         match fence.send(request).await {
             Err(Error::Incus(error)) if error.status() == Some(412) && attempts < ATTEMPTS => {

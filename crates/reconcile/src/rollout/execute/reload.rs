@@ -1,4 +1,5 @@
-//! Executes the steps of a reload. `domain_spec::app::reload` says why each file has three paths.
+//! Executes the steps of a reload, which changes files in a running workload and runs their reload commands.
+//! `domain_spec::app::reload` says why each file has three paths.
 
 use std::collections::BTreeMap;
 
@@ -67,7 +68,8 @@ impl Workload<'_> {
                 previous => self.replace(changed, &previous?, is_running).await?,
             }
         }
-        // A command that is broken itself fails again here. The files are back in any case.
+        // If the reload command itself is broken, it fails again here. Only warn, because the files are already
+        // restored.
         if is_running && let Some(reason) = self.run_commands().await? {
             tracing::warn!("{} has its previous files, but {reason}", self.step.name);
         }
@@ -87,7 +89,8 @@ impl Workload<'_> {
             .await
     }
 
-    /// Writes both paths, because they are two files after a restart during a reload.
+    /// Writes the stored path and, in a running workload, the declared path. The two are separate files if the workload
+    /// has restarted during a reload.
     async fn replace(
         &self,
         changed: &ChangedFile,
@@ -101,7 +104,7 @@ impl Workload<'_> {
         Ok(())
     }
 
-    /// Returns the reason if a command fails.
+    /// Runs the reload commands. Returns the reason if one fails.
     async fn run_commands(&self) -> Result<Option<String>, Error> {
         let target = ProbeTarget::for_exec(&self.step.name, self.step.exec.clone());
         for words in reload::commands(&self.step.files) {

@@ -1,4 +1,5 @@
-//! Executes the steps of a workload that keeps its root disk.
+//! Executes the steps for a workload that keeps its root disk. A rollout edits such a workload in place instead of
+//! replacing it with one from the image.
 
 mod files;
 
@@ -53,7 +54,7 @@ pub(super) fn create<'a>(
     })
 }
 
-/// Fails if a workload from the image would take the place of a disk that exists, or has existed.
+/// Fails if the app has or once had a root disk, which a workload created from the image would replace.
 async fn check_is_first(Template { fence, spec, .. }: &Template<'_>) -> Result<(), Error> {
     let fleet = store::read_fleet(fence.cluster()).await?;
     let name = spec.volume_name(&Place::FIRST, ROOT_DISK);
@@ -148,7 +149,7 @@ fn undeclared_files(template: &Template<'_>) -> Vec<String> {
     })
 }
 
-/// Deletes the files that have left the declaration. The edit has saved them for a revert.
+/// Deletes the files that are no longer declared. The edit step has saved them for a revert.
 pub(super) async fn delete_undeclared_files(
     template: &Template<'_>,
     name: &str,
@@ -159,7 +160,8 @@ pub(super) async fn delete_undeclared_files(
     Ok(())
 }
 
-/// Tells a refusal of the settings from a fault that the next pass may not meet again.
+/// Returns `StepOutput::Refused` if Incus rejected the settings. Other errors stay errors, because they may be
+/// transient.
 fn output_of_edit(result: Result<(), Error>) -> Result<StepOutput, Error> {
     match result {
         Err(Error::Incus(error)) => match &error {

@@ -1,4 +1,4 @@
-//! Starts a workload, and names the share if one keeps it from starting.
+//! Starts a workload. If a share that can't be mounted makes the start fail, the error names that share.
 
 use domain_spec::app::AppSpec;
 use domain_spec::app::secret::{Secrets, redact};

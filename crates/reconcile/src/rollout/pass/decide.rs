@@ -61,7 +61,8 @@ impl Passes<'_, '_> {
     async fn check_health(&mut self, observation: &Observation) {
         let (cluster, spec) = (self.rollout.cluster(), self.rollout.spec);
         self.memory.health.probes.clear();
-        // The kill switch of a VPN app may keep this process out.
+        // If other apps use this app's network, as with a VPN app, probe from inside: a kill switch may block this
+        // process.
         let has_clients = spec.stack.is_some()
             && spec.health.check.port().is_some()
             && store::known_fleet(cluster)

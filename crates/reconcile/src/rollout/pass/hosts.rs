@@ -19,9 +19,9 @@ struct Inputs {
     addresses: Vec<Ipv4Addr>,
     /// The name and start time of each running workload.
     starts: Vec<(String, String)>,
-    /// The workloads to which the app's name leads on its private networks.
+    /// The workloads to which the app's name resolves on its private networks.
     serving: Vec<String>,
-    /// The number of workloads with a private card.
+    /// The number of workloads with an interface on a private network.
     connected: usize,
 }
 
@@ -56,7 +56,7 @@ impl Hosts {
         rollout: &Rollout<'_>,
         observation: &Observation,
     ) -> Result<(), Error> {
-        // The stack or the network that the app has left must lose its names.
+        // Include the previous spec, so that the app's names are removed from a stack or network that it has left.
         let mut scopes = BTreeSet::new();
         for spec in [Some(rollout.spec), rollout.found.last_good()]
             .into_iter()
@@ -124,7 +124,8 @@ impl Hosts {
                         .ok_or_else(|| deadline.error(&rollout.spec.name, "writing hosts files"))?,
                     scope,
                 ) {
-                    // One app that spoils its own file must not block all others of its network.
+                    // Only warn if another app has broken its own hosts file. That must not block every app on the
+                    // network.
                     (
                         Err(Error::Rollout(RolloutError::HostsFile { workload, reason })),
                         Scope::Network(_),

@@ -78,7 +78,8 @@ impl Passes<'_, '_> {
         observation.architecture.clone_from(&target.architecture);
         target.facts.annotate(spec, &mut observation);
         crate::preflight::hardware::annotate(cluster, spec, &target.facts, &mut observation).await;
-        // A trial has a pass each second. It only waits and stamps, so it needs no new facts about volumes and members.
+        // A trial runs a pass each second, but only waits and stamps workloads as healthy. So once all workloads run,
+        // skip reading volumes and members again.
         let is_placed = has_every_workload(spec, &observation)
             && self.rollout.rollout_record.relocations.is_empty()
             && observation
@@ -119,7 +120,7 @@ impl Passes<'_, '_> {
         Ok((listing, observation))
     }
 
-    /// Whether the app's data is on a member that a failover has left.
+    /// Whether the app's data is on a member that the app has failed over from.
     fn may_be_outdated(&self, observation: &Observation) -> bool {
         let of_stack = self.rollout.stack.iter().map(|stack| &stack.member);
         let members = observation.volumes.iter().map(|one| &one.member);

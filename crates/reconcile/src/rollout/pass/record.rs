@@ -32,7 +32,7 @@ impl Passes<'_, '_> {
         self.memory.steps.record_kills(rollout_record, self.now);
         record_stops(rollout_record, steps, observation, self.now);
         if rollout.scope == Scope::Repairs {
-            // A repair keeps the failure of the last rollout in the record.
+            // A repair must not clear the last rollout's failure from the record.
             rollout_record
                 .failure
                 .clone_from(&rollout.found.rollout_record.failure);
@@ -52,8 +52,8 @@ impl Passes<'_, '_> {
         decision
     }
 
-    /// Takes a concurrency permit if `decision` gives Incus work. A change of forwards mostly waits.
-    /// Returns false after a wait, which makes `decision` stale.
+    /// Takes a concurrency permit if `decision` puts load on Incus. A change of forwards needs none, because it mostly
+    /// waits. Returns false if this call had to wait, which makes `decision` stale.
     pub(super) async fn acquire_permit(&mut self, decision: &Decision) -> bool {
         let is_light =
             |step: &Step| matches!(step, Step::Forward { .. } | Step::StampHealthy { .. });

@@ -1,4 +1,5 @@
-//! Saves the files that a change of a kept workload overwrites or deletes, so that a revert takes them back with the settings.
+//! Saves the files that an in-place edit overwrites or deletes in a workload with a kept root disk, so that a revert
+//! can restore them along with the settings.
 
 use domain_workloads::root_disk::SavedFile;
 use incus::file::{self, Content};
@@ -8,10 +9,10 @@ use crate::context::fence::Fence;
 use crate::error::{Error, ignore_not_found};
 use crate::volume::root_disk::machine;
 
-/// Only root may enter this folder, because the folder of an original may have protected it.
+/// Holds the saved copies. Only root may enter it, because an original may have been protected by its parent folder.
 const FOLDER: &str = "/.homelab-previous";
 
-/// Copies what the stopped workload has at `paths`.
+/// Saves a copy of each file at `paths` in the stopped workload.
 pub(super) async fn save(
     fence: &Fence<'_>,
     name: &str,
@@ -87,7 +88,7 @@ async fn copy(fence: &Fence<'_>, name: &str, from: &str, to: &str) -> Result<boo
         Err(error) if error.is_not_found() => return Ok(false),
         answer => answer?,
     };
-    // Incus keeps the owner and mode of an existing file, and follows a symlink.
+    // Delete first, because Incus keeps the owner and mode of an existing file, and follows a symlink.
     delete(fence, name, to).await?;
     fence.send(file::put(project, name, to, &original)).await?;
     Ok(true)

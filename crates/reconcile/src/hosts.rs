@@ -1,7 +1,8 @@
-//! Writes the names of stacks and private networks into hosts files. `domain_workloads::networking` computes the content.
+//! Writes the host names of the apps in a stack or private network into the workloads' hosts files.
+//! `domain_workloads::networking` computes the content.
 //!
-//! Several processes may write the same hosts file at once. After writing, each process recomputes the names and
-//! checks the files again, so the last writer leaves the right names.
+//! Several processes may write the same hosts file at once. After writing, each process recomputes the names and checks
+//! the files again, so the last writer leaves the right names.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,7 +42,7 @@ const CONCURRENCY: usize = 4;
 #[derive(Default)]
 pub(crate) struct HostsLocks {
     pub(crate) stacks: Locks<tokio::sync::Mutex<()>>,
-    /// Each lock has the time at which the last successful update began.
+    /// Each lock guards the start time of the network's last successful update.
     networks: Locks<tokio::sync::Mutex<Option<Instant>>>,
 }
 
@@ -52,7 +53,7 @@ pub(crate) enum Scope<'a> {
     Network(&'a str),
 }
 
-/// What one hosts file should have.
+/// The lines that one hosts file should contain.
 #[derive(PartialEq, Eq)]
 struct Wanted {
     workload: String,
@@ -100,8 +101,9 @@ pub(crate) async fn write(
     Ok(())
 }
 
-/// Updates the hosts files of the running workloads, and the DNS records of an isolated stack. An agent stops if it is no
-/// longer the acting agent. It skips apps on hold only in a stack, because the addresses on a private network change.
+/// Updates the hosts files of the running workloads, and the DNS records of an isolated stack. An agent stops if it is
+/// no longer the acting agent. In a stack, an agent skips apps that are on hold. On a private network it updates them
+/// too, because addresses change there.
 ///
 /// # Errors
 /// The first error. The other workloads are still updated.
@@ -115,7 +117,7 @@ pub(crate) async fn sync(context: &Context, scope: Scope<'_>) -> Result<(), Erro
         }
         Scope::Network(network) => {
             let mut last = locks.networks.of(network).lock_owned().await;
-            // The apps that have waited for the lock share one update.
+            // Skip the update if another one began while we waited for the lock.
             if *last <= Some(asked_at) {
                 let began_at = Instant::now();
                 run_rounds(context, scope).await?;
@@ -136,7 +138,7 @@ async fn run_rounds(context: &Context, scope: Scope<'_>) -> Result<(), Error> {
             return Ok(());
         }
         let (mut failure, mut written) = (None, None);
-        // Incus changes no network while a member is offline. The agent adds the records later.
+        // Incus refuses to change a network while a member is offline. The agent then adds the records later.
         if let Scope::Stack(stack) = scope
             && snapshot.fleet.may_change_dns(stack, lead.is_some())
             && !bridge::is_blocked(&snapshot.listing)
@@ -165,7 +167,7 @@ async fn run_rounds(context: &Context, scope: Scope<'_>) -> Result<(), Error> {
                 Err(error) => failure = failure.or(Some(error)),
             }
         }
-        // Another rollout of the same apply may just be stopping a workload.
+        // Retry once, because another rollout of the same apply may be stopping a workload right now.
         if matches!(
             (scope, &failure),
             (Scope::Network(_), Some(Error::Incus(_)))
@@ -177,7 +179,7 @@ async fn run_rounds(context: &Context, scope: Scope<'_>) -> Result<(), Error> {
         let Some(workload) = written.filter(|_| failure.is_none()) else {
             return failure.map_or(Ok(()), Err);
         };
-        // The names keep changing while an apply creates many apps.
+        // Only count rounds with unchanged names, because the names keep changing while an apply creates many apps.
         rounds = if files == before { rounds + 1 } else { 1 };
         if rounds == MAX_ROUNDS {
             return Err(RolloutError::HostsFile {

@@ -120,7 +120,7 @@ async fn resolve_local(cluster: &Cluster, reference: &ImageReference) -> Result<
     Ok(image.fingerprint.clone())
 }
 
-/// Returns the fingerprints of the images that Incus has cached for other instances, and will expire.
+/// Returns the fingerprints of the images that Incus has cached for other instances, and will delete when they expire.
 pub async fn expiring(cluster: &Cluster) -> Result<Vec<String>, Error> {
     let images = cluster
         .shared::<SingleFlight<Vec<image::Image>>>()

@@ -36,7 +36,7 @@ pub use output::current_output;
 
 #[derive(Debug, thiserror::Error)]
 pub enum JobError {
-    /// Nothing was changed.
+    /// Validation has failed, and nothing was changed.
     #[error("{}", Vec::from_iter(.0.iter().map(|issue| issue.summary.as_str())).join("; "))]
     Refused(Vec<Issue>),
     #[error("job {job} can't run now, because {}", obstacle.reason())]
@@ -45,7 +45,7 @@ pub enum JobError {
     Failed {
         job: String,
         outcome: Outcome,
-        /// The last lines of the run.
+        /// The last lines of the run's output.
         output: String,
     },
     #[error(
@@ -62,10 +62,10 @@ impl From<Issue> for JobError {
     }
 }
 
-/// Runs a job for a person, and returns the run once it has ended. Refuses while another run is under way.
+/// Runs a job at a user's request, and returns the run once it has ended. Fails if another run is in progress.
 pub async fn run(context: &Context, name: &str) -> Result<Run, JobError> {
     let running = async {
-        // The process of an earlier run may have been killed.
+        // First finish any earlier run, whose supervising process may have been killed.
         if !follow::follow(context, name, follow::Until::Blocked).await? {
             return Err(JobError::Blocked {
                 job: name.to_owned(),
@@ -92,7 +92,7 @@ pub async fn stop(context: &Context, name: &str) -> Result<bool, JobError> {
         let until = follow::Until::RunEnded(run.number);
         let mut latest = series::latest(&snapshot.fleet, Kind::Runs, name);
         match series::write(context, &mut latest, &runs.with_current(run)).await {
-            // The run has reached its next stage meanwhile.
+            // The run has advanced to its next stage meanwhile, so read it again and retry.
             Err(error) if error.is_overtaken() => {}
             Err(error) => return Err(error.into()),
             Ok(()) => return follow::follow(context, name, until).await,
@@ -100,7 +100,7 @@ pub async fn stop(context: &Context, name: &str) -> Result<bool, JobError> {
     }
 }
 
-/// Follows the current run of a job as the agent, or else makes the run that is due.
+/// The agent's task for a job: supervises the current run to its end, or else starts a scheduled run if one is due.
 pub(crate) async fn attend(context: &Context, name: &str) -> Result<(), JobError> {
     delete_leftovers(context).await?;
     let fleet = store::read_fleet(&context.cluster).await?;

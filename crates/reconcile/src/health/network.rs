@@ -114,7 +114,7 @@ pub(super) async fn address(
         .service_address(|name, hwaddr| nics.is_checked(name, hwaddr))
         .map(|address| SocketAddr::new(address, port));
     Some(address.ok_or_else(|| {
-        // Incus counts no processes in a virtual machine without incus-agent.
+        // Incus reports a negative process count for a virtual machine without incus-agent.
         let advice = if state.processes < 0 {
             "; without incus-agent, Incus can't see an address on the LAN, so set `health.address`"
         } else {
@@ -124,7 +124,8 @@ pub(super) async fn address(
     }))
 }
 
-/// Names the workload, and the check's port if a forward or a proxy device hides it.
+/// Names the workload for a message. Adds the check's port if the connection goes to another port, that of a forward or
+/// a proxy device.
 fn describe_target(target: &ProbeTarget, address: SocketAddr, port: u16) -> String {
     if address.port() == port {
         target.name.clone()

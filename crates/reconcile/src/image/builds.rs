@@ -14,7 +14,8 @@ use crate::observe;
 /// The digests of the builds in each index that this process has read. Docker Hub counts each read as a pull.
 type Builds = Mutex<BTreeMap<(String, BTreeSet<String>), Vec<Option<String>>>>;
 
-/// Returns the first of the `known` digests that gives each member the same image as `digest`, or else `digest`.
+/// Returns the first of the `known` digests that resolves to the same build as `digest` on every member. Returns
+/// `digest` if there is none.
 pub(crate) async fn known_equivalent(
     cluster: &Cluster,
     spec: &AppSpec,
@@ -34,7 +35,8 @@ pub(crate) async fn known_equivalent(
     digest
 }
 
-/// Returns `None` for other images than OCI images, and if the registry doesn't say.
+/// Returns the digest of the build for each member architecture. Returns `None` if the image is not an OCI image, or if
+/// the lookup fails.
 async fn builds(cluster: &Cluster, spec: &AppSpec, digest: &str) -> Option<Vec<Option<String>>> {
     let registry = spec.image.server.as_ref().filter(|_| spec.image.is_oci())?;
     let name = OciName::parse(spec.image.reference.as_str())?;

@@ -1,7 +1,7 @@
-//! The configuration of OCI images, read from their registries.
+//! Reads the configuration of OCI images from their registries.
 //!
 //! Docker Hub counts each download of a manifest as a pull, so a process reads each image once, however many apps use
-//! it. The provider also keeps them on disk.
+//! it. The provider also caches the configurations on disk.
 
 pub(super) mod disk;
 
@@ -25,7 +25,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(10);
 #[derive(Default)]
 struct Configs {
     slots: Mutex<BTreeMap<String, Arc<Slot>>>,
-    /// The architecture for which all of them are read.
+    /// The architecture for which all configurations are read.
     architecture: OnceCell<String>,
 }
 

@@ -16,19 +16,19 @@ use crate::error::Error;
 /// The image property with the checksum of the published file.
 const CHECKSUM: &str = "homelab-ops.checksum";
 
-/// The image property that lets a sweep delete the image. The import comes before the revision, so without this mark
-/// another process would take a new image for an unused one.
+/// The image property that allows a sweep to delete the image. An apply imports the image before it publishes the
+/// revision that uses it. Without this mark, another process could delete the new image as unused.
 const WAS_DECLARED: &str = "homelab-ops.declared";
 
 const PHASE: &str = "importing its disk image";
 
-/// Keeps this process from deleting a disk image.
+/// A guard that keeps this process from deleting a disk image.
 pub struct Imported {
     _image: InUse,
 }
 
 /// Uploads the result of `convert`, unless the cluster has the image. `convert` gets the text of `metadata.yaml`.
-/// Apps with the same image take turns, so only the first one reads it.
+/// Imports of the same image are serialized, so only the first app reads the image file.
 pub async fn import<E, F>(
     context: &Context,
     app: &str,
@@ -73,7 +73,7 @@ async fn upload(
         .finish(image::upload_split(&cluster.project, converted))
         .await
     {
-        // After a conflict, another apply has uploaded the image.
+        // A conflict means that another apply has uploaded the image.
         Err(error) if !error.is_conflict() => Err(error.into()),
         _ => find(cluster, checksum)
             .await?
@@ -90,7 +90,8 @@ async fn find(cluster: &Cluster, checksum: &Checksum) -> Result<Option<Imported>
     Ok(locked.map(|image| Imported { _image: image }))
 }
 
-/// `incus publish` copies the properties of an instance's image. Its result is no upload, so it lacks the file name.
+/// Returns the checksum of an uploaded disk image. Also checks the file name, because `incus publish` copies the
+/// properties of an instance's image to a new image, but not the upload's file name.
 fn checksum_of(image: &Image) -> Option<Checksum> {
     Checksum::parse(image.properties.get(CHECKSUM)?)
         .filter(|_| image.filename == SplitImage::DISK_NAME)
@@ -101,12 +102,12 @@ pub(super) fn has_name(image: &Image, name: &str) -> bool {
     checksum_of(image).is_some_and(|checksum| checksum.image_name() == name)
 }
 
-/// Whether `image` is a disk image that a revision has named.
+/// Whether `image` is a disk image that a revision has referred to.
 pub(super) fn was_declared(image: &Image) -> bool {
     checksum_of(image).is_some() && image.properties.contains_key(WAS_DECLARED)
 }
 
-/// Notes that a revision names `image`, if that is a disk image.
+/// Records that a revision refers to `image`, if that is a disk image.
 pub(super) async fn mark_declared(cluster: &Cluster, image: &Image) -> Result<(), Error> {
     if checksum_of(image).is_none() || was_declared(image) {
         return Ok(());

@@ -1,7 +1,7 @@
 //! Ensures that the cluster has an app's image before the rollout stops anything.
 //!
 //! All pulls go through one member, because Incus can fail if two members download the same image. Different images
-//! download side by side. A pull that fails or collides beside others is repeated alone.
+//! download concurrently. If a pull fails or collides while others are running, it is retried alone.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -141,7 +141,7 @@ async fn lock_existing(cluster: &Cluster, image: &Image) -> Result<Option<InUse>
 }
 
 /// Finds or pulls the image. Returns `None` if an existing image with the same layers must be deleted first, but
-/// another rollout still uses it, or may just have pulled it.
+/// another rollout still uses it or may have just pulled it.
 async fn find_or_pull(
     cluster: &Cluster,
     image: &Image,

@@ -1,8 +1,8 @@
-//! Decides which pulls of this process run at the same time.
+//! Decides which image pulls of this process run at the same time.
 //!
-//! Different images download side by side. Apps with the same image take turns, so only the first one downloads it.
-//! A pull with an exclusive permit runs alone. It may delete an image, because no other pull has one that is still unmarked or
-//! unlocked. A task that waits for an exclusive permit delays no other pull.
+//! Different images download concurrently. Pulls of the same image are serialized, so only the first one downloads it.
+//! A pull with an exclusive permit runs alone. It may delete an image, because no other pull can then have an image
+//! that it has not marked and locked yet. A task that waits for an exclusive permit delays no other pull.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,7 @@ struct Running {
     operation: Option<String>,
 }
 
-/// The right to pull one image. It ends when it is dropped.
+/// The right to pull one image. Dropping the permit releases it.
 pub(super) struct PullPermit<'a> {
     permits: &'a PullPermits,
     digest: &'a str,
@@ -42,7 +42,7 @@ impl PullPermits {
         }
     }
 
-    /// Keeps all pulls from beginning. `None` if one is running.
+    /// Blocks new pulls until the permit is dropped. Returns `None` if a pull is running.
     pub(super) fn try_block(&self) -> Option<PullPermit<'_>> {
         self.try_acquire("", LockMode::Exclusive)
     }
@@ -88,7 +88,8 @@ impl PullPermit<'_> {
             .is_some_and(|own| own.has_overlapped)
     }
 
-    /// Fails if another pull has overlapped, because that may have changed the images that this one has read.
+    /// Upgrades the permit to an exclusive one. Returns false if another pull has overlapped with this one, because it
+    /// may have changed the images that this one has read.
     pub(super) fn try_make_exclusive(&self) -> bool {
         self.permits
             .0

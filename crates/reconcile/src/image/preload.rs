@@ -1,4 +1,5 @@
-//! Brings the images of a unit to another member before a move or a failover needs them there.
+//! Unpacks the images of a unit (an app, or a stack with its apps) on another member, before a move or a failover needs
+//! them there.
 
 use std::collections::BTreeSet;
 
@@ -14,9 +15,10 @@ use crate::context::fence::Fence;
 use crate::error::{Error, ignore_not_found};
 use crate::observe;
 
-/// Creates and deletes an instance of each running image on `copy.to`. Incus has no request that only unpacks an image.
+/// Creates and deletes an instance on `copy.to` for each image that the unit runs, because Incus has no request that
+/// only unpacks an image.
 ///
-/// Skips the images in `unpacked`, and returns the running images that the member has now, each as `POOL/FINGERPRINT`.
+/// Skips the images in `unpacked`. Returns the unit's images that the member has now, each as `POOL/FINGERPRINT`.
 pub(crate) async fn preload(
     fence: &Fence<'_>,
     site: &Site,
@@ -24,7 +26,7 @@ pub(crate) async fn preload(
     unpacked: &BTreeSet<String>,
 ) -> Result<BTreeSet<String>, Error> {
     let (cluster, mut done) = (fence.cluster(), BTreeSet::new());
-    // A move may begin while a round of the standby still has its instance.
+    // A move uses its own name, because the preload instance of a scheduled copy to the standby may still exist.
     let suffix = if role == Role::Copy { " move" } else { "" };
     let name = format!(
         "homelab-preload-{:08x}",
@@ -68,7 +70,8 @@ pub(crate) async fn preload(
             profiles: Some(Vec::new()),
             ..InstancePost::new(&name, Source::Fingerprint(image.clone()))
         };
-        // The app also starts without this, for example in a project whose limits refuse the instance.
+        // A failure is only logged, because the app also starts without the preload. For example, a project's limits
+        // may refuse the instance.
         match fence
             .finish(instance::create(&cluster.project, &post).target(&copy.to))
             .await

@@ -127,7 +127,7 @@ fn declared(fleet: &Fleet) -> Option<BTreeSet<&str>> {
         .values()
         .filter(|app| matches!(app.progress(), Progress::Failed(_)));
     let last_good = failed.map(|app| app.last_good()?.image.digest.as_deref());
-    // A backup and its restore must not depend on the registry of restic's image.
+    // Keep restic's image, so that backups and restores don't depend on its registry.
     let restic = fleet
         .protected_units()
         .into_iter()

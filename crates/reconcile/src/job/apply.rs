@@ -35,7 +35,7 @@ use crate::snapshot::{self, Snapshot};
 use crate::store::{self, AppRecord, Fleet, series};
 use crate::{clock, image, preflight, protection, tombstone};
 
-/// The time between two looks at an operation that the job waits for.
+/// The polling interval while the job waits for another operation.
 const PAUSE: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Clone)]
@@ -58,7 +58,7 @@ pub struct ApplyError {
     pub published: Option<Entry<JobSpec>>,
 }
 
-/// Returns the published revision.
+/// Publishes the job, runs it if needed, and returns the published revision.
 #[tracing::instrument(name = "job", level = "error", skip_all, fields(name = %wanted.spec.name))]
 pub async fn apply(
     context: &Context,
@@ -89,7 +89,7 @@ async fn publish_and_run(
         Box::pin(follow(context, name, Until::Ended)).await?;
         (fleet, before) = read(cluster, wanted).await?;
     }
-    // The run of an interrupted apply counts for this one, also if it fails.
+    // If an interrupted apply has started this run, use its result for this apply, even if the run has failed.
     let inherited = before.runs.last.clone().filter(|last| {
         awaited
             .as_ref()
@@ -98,7 +98,8 @@ async fn publish_and_run(
             && last.hash == spec.hash()
     });
     let is_due = admit::needs_run(&spec, &before, &fleet, wanted.is_new);
-    // The job would find no data and no database. Its revision stays unapplied, so the next plan has it again.
+    // Defer the run while the job's app or stack still waits for its data, or the job would find no data and no
+    // database. The revision stays unapplied, so the next plan includes it again.
     let is_deferred = is_due && fleet.awaits_first_start(&spec);
     let needs_run = is_due && !is_deferred;
     if let Some(unit) = fleet
@@ -124,7 +125,7 @@ async fn publish_and_run(
         };
         check_success(cluster, name, &run).await?;
     } else if let Some(container) = spec.container() {
-        // A scheduled run must not depend on the registry.
+        // Pull the image now, so that a scheduled run doesn't depend on the registry.
         Box::pin(container::pull(&Fence::new(context), container)).await?;
     }
     let applied =
@@ -137,7 +138,7 @@ async fn publish_and_run(
     };
     retry_transient(|| store::finish(cluster, &revision, applied.as_ref(), created)).await?;
     (entry.applied, entry.created) = (applied.or(entry.applied), created);
-    // The next apply tries again.
+    // Ignore a failure, because the next apply sweeps again.
     let _ = image::sweep_after_rollout(cluster).await;
     Ok(entry)
 }
@@ -169,7 +170,8 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<(JobSpec, S
     let snapshot = retry_transient(|| snapshot::read_basic(cluster)).await?;
     let unit = Unit::App(wanted.spec.name.clone());
     agents::wait_for_upgrade(cluster, &unit, OLDEST_AGENT, &snapshot).await?;
-    // An interrupted create may be that of another configuration, so only its image counts.
+    // The record of an interrupted create may come from another configuration, so reuse only its image, not its
+    // secrets.
     before.secrets.take_if(|_| wanted.is_new);
     let now = retry_transient(|| server_time(cluster)).await?;
     let mut spec = admit::continue_from(wanted.spec.clone(), &before, now);
@@ -198,7 +200,8 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<(JobSpec, S
     }
 }
 
-/// The agent compares the beginning of a schedule with the cluster's clock, and this computer's may be wrong.
+/// Returns the cluster's time. The agent compares the start of a schedule with the cluster's clock, and this computer's
+/// clock may be wrong.
 async fn server_time(cluster: &Cluster) -> Result<Moment, Error> {
     let shown = cluster.client.send(server::time()).await?;
     Ok(shown.map_or_else(clock::now, |time| Moment(time.as_millisecond())))

@@ -1,4 +1,4 @@
-//! Creates and starts the container of a run.
+//! Creates and starts the container for one run of a job.
 
 use core::time::Duration;
 
@@ -36,7 +36,7 @@ pub(super) async fn pull(fence: &Fence<'_>, spec: &AppSpec) -> Result<image::InU
     retry_transient(|| image::ensure(fence.cluster(), &spec.image, &pull)).await
 }
 
-/// Creates the stopped container, with its files and the names of its stack.
+/// Creates the container without starting it, and writes its files and the host names of its stack.
 pub(super) async fn create(
     fence: &Fence<'_>,
     job: &JobRecord,
@@ -99,7 +99,7 @@ async fn render_context(
     let of_profiles = devices_of_profiles(spec, &facts.profiles);
     Ok(RenderContext {
         secrets: job.secrets.clone().unwrap_or_default(),
-        // The run has chosen its member.
+        // Omit `volatile.*` keys, because the run has already chosen its member.
         forbids_volatile: true,
         root_disk: root_disk(spec, &of_profiles, cluster.storage_pool()),
         target: render::Target::new(spec, &facts),
@@ -112,7 +112,7 @@ async fn render_context(
     })
 }
 
-/// Returns an outcome if the program has certainly not run.
+/// Starts the container. Returns an outcome only if the program has certainly not run.
 pub(super) async fn start(
     fence: &Fence<'_>,
     job: &JobRecord,

@@ -21,7 +21,7 @@ pub enum Destroyed {
     Foreign,
 }
 
-/// Waits for the run of an apply, and stops any other run.
+/// Destroys the job. Waits for a run that an apply has started, and stops any other run.
 pub async fn destroy(context: &Context, name: &str, owner: &str) -> Result<Destroyed, JobError> {
     let cluster = &context.cluster;
     cluster.server().await?;
@@ -53,7 +53,7 @@ pub async fn destroy(context: &Context, name: &str, owner: &str) -> Result<Destr
     super::delete_leftovers(context).await?;
     retry_transient(|| note::delete::<Output>(cluster, name)).await?;
     retry_transient(|| tombstone::clear(cluster, Kind::Job, name, tombstone.revision)).await?;
-    // A later apply or destroy tries these again.
+    // Ignore failures, because a later apply or destroy sweeps again.
     let _ = tombstone::sweep(cluster, &fleet, (Kind::Job, name), clock::now()).await;
     let _ = image::sweep(cluster).await;
     crate::networking::private_network::sweep(context).await;

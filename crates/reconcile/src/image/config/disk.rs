@@ -1,5 +1,5 @@
-//! Keeps the configurations of images on disk between plans. A digest names one content for ever, so no entry expires.
-//! The cache is optional, so its errors are ignored.
+//! Caches the configurations of images on disk between plans. The content behind a digest never changes, so no entry
+//! expires. The cache is optional, so its errors are ignored.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs};
@@ -7,7 +7,8 @@ use std::{env, fs};
 use domain_spec::app::agent::{VERSION, fingerprint};
 use domain_spec::image::ImageConfig;
 
-/// Returns the user's folder for this release. Another release may read other fields of a configuration.
+/// Returns the user's cache folder for this release. Each release has its own, because releases may read different
+/// fields of a configuration.
 pub fn folder() -> Option<PathBuf> {
     let path = |name| {
         env::var_os(name)
@@ -25,7 +26,8 @@ impl Entry {
         Self(folder.join(fingerprint(format!("{image} {architecture}").as_bytes())))
     }
 
-    /// A partly written file is no valid JSON, and counts as missing. So does an entry without the value of `HOME`.
+    /// Returns `None` for a missing file, for a partly written one (invalid JSON), and for an entry that lacks the
+    /// value of `HOME`.
     pub(super) fn read(&self) -> Option<ImageConfig> {
         let config: ImageConfig = serde_json::from_slice(&fs::read(&self.0).ok()?).ok()?;
         (!config.lacks_home()).then_some(config)

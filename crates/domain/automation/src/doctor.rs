@@ -21,15 +21,15 @@ pub use certificates::{Certificate, CertificateKind};
 pub use machines::{ClockReading, IncusOs, Machine};
 pub use network::{ManagedBridge, SilentEndpoint};
 
-/// What the checks need besides the fleet and the facts of the preflight.
+/// The data that the checks need in addition to the fleet and the preflight's facts.
 #[derive(Debug, Default)]
 pub struct Observation {
     /// The members that answer, or the only server.
     pub machines: Vec<Machine>,
-    /// The error of each other member.
+    /// The read error of each remaining member, by name.
     pub unreadable: BTreeMap<String, String>,
     pub bridges: Vec<ManagedBridge>,
-    /// By app.
+    /// The endpoints that accept no connection, by app.
     pub silent_endpoints: BTreeMap<String, SilentEndpoint>,
     pub certificates: Vec<Certificate>,
     /// The warnings that a plan would show about the server and the projects.

@@ -16,7 +16,8 @@ use super::Agent;
 use super::order::{Order, Task};
 use super::schedule::TaskKey;
 
-/// The order of restarts, first to last. Exclusive apps come first, because other apps often depend on them.
+/// The sort key of restarts, lowest first. Among equal restart counts, exclusive apps come first, because other apps
+/// often depend on them.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Turn {
     restarts: u32,
@@ -80,7 +81,7 @@ impl Agent {
         })
     }
 
-    /// Returns a workload's turn if its restart is due.
+    /// Returns a workload's sort key if its restart is due.
     fn turn(
         &mut self,
         record: &AppRecord,
@@ -104,7 +105,7 @@ impl Agent {
             workload.name, condition.run
         );
         let is_due = self.timers.has_lasted(fact, backoff(restarts));
-        // One replica at a time: the last one must first pass its check, or miss its deadline.
+        // Restart one replica at a time: the previously restarted one must first pass its check, or miss its deadline.
         let is_starting = checks.values().any(|one| one.verdict == Verdict::Starting);
         (is_due && !is_starting).then_some(Turn {
             restarts,

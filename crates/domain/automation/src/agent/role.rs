@@ -29,7 +29,8 @@ pub enum Role {
     Claim(LeadRecord),
 }
 
-/// `rebooting` is the member that a rolling reboot is taking down. `is_slow` says whether the read was slow.
+/// Decides this agent's role. `rebooting` is the member that a rolling reboot is taking down. `is_slow` says whether
+/// the read was slow.
 pub(super) fn role(
     agents: &Agents<'_>,
     own: &Workload,

@@ -39,11 +39,11 @@ pub enum TaskKey {
     History,
     /// The restarts of unhealthy workloads. They share one key, so the whole fleet has one restart at a time.
     Restart,
-    /// The hand-over of the autostart between Incus and the agent.
+    /// Switching the autostart of workloads between Incus and the agent.
     Autostart,
     /// The clean-up on a member that has returned after a failover.
     RescueOldData(Unit),
-    /// The end of an abandoned freeze.
+    /// Thawing workloads that a process froze and then abandoned.
     Thaw(Unit),
     /// The standby copy of an app's or a stack's data.
     Copy(Unit),
@@ -55,7 +55,7 @@ pub enum TaskKey {
     Collect,
     /// The restore tests. They share one key, because each needs as much memory as its apps.
     RestoreTest,
-    /// The clean-up after a person's restore test or `homelabctl files` that was killed.
+    /// The clean-up after the CLI was killed during a restore test or `homelabctl files`.
     Sweep,
     /// The runs of a `homelab_job`.
     Run(String),
@@ -120,7 +120,7 @@ impl Schedule {
         Duration::from_secs(BACKOFF[runs.min(BACKOFF.len() - 1)])
     }
 
-    /// Returns how often the task has asked for a delay with these inputs.
+    /// Returns how often the task has been requeued with these inputs.
     pub(super) fn runs(&self, key: &TaskKey, version: &Version) -> usize {
         self.get(key, version).map_or(0, |last| last.runs)
     }

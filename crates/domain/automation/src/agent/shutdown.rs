@@ -1,4 +1,5 @@
-//! Suspends the agent's work during a shutdown of the site, and ends the shutdown after the boot.
+//! Suspends the agent's work during a shutdown of the whole site, and ends the shutdown once the members have booted
+//! again.
 
 use std::collections::BTreeMap;
 
@@ -28,7 +29,8 @@ impl Agent {
         [(TaskKey::Shutdown, order)].into()
     }
 
-    /// Incus names a person for the stops of a shutdown. That must not keep the workloads off afterwards.
+    /// Forgets the stops that a shutdown caused. Incus attributes them to a person, which would keep the workloads off
+    /// afterwards.
     pub(super) fn forget_stops_of_shutdown(&mut self, view: &FleetView<'_>) {
         for name in view
             .fleet

@@ -1,7 +1,7 @@
-//! Chooses the replica that the acting agent moves next to spread an app, if `rebalance` is on.
+//! Chooses the replica that the acting agent moves next to spread an app across members, if `rebalance` is on.
 //!
-//! A replica goes only to a member with at least two fewer replicas of its app. So each move lowers the sum of the
-//! squares of the members' counts, and spreading ends.
+//! A replica moves only to a member with at least two fewer replicas of its app. Each move therefore lowers the sum of
+//! the squared replica counts, so the process terminates.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -20,10 +20,11 @@ use super::Agent;
 use super::order::{Order, Task};
 use super::schedule::TaskKey;
 
-/// A replica stays this long after an attempt to move it, even if something has crowded the app again.
+/// After an attempt to move a replica, the agent leaves it in place for this long, even if the app is unevenly spread
+/// again.
 const COOL_DOWN: Duration = Duration::from_secs(3600);
 
-/// How long a move must have been the next one, so that the agent doesn't react to a passing state.
+/// How long the same move must stay the first choice before the agent starts it. This ignores transient states.
 const QUIET_TIME: Duration = Duration::from_secs(60);
 
 /// Returns a replica that shares its member with other replicas, and the member that could take it.

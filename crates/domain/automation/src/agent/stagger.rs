@@ -1,13 +1,14 @@
-//! Spreads copies over their interval. Copies that are due together begin early, so that none of them is late.
+//! Staggers standby copies across their interval. If several are due at the same time, some start early, so that none
+//! is late.
 
 use core::time::Duration;
 
 use domain_spec::value::moment::Moment;
 
-/// Copies that are further apart don't compete.
+/// The largest gap between two starts. Copies that are further apart don't compete.
 const MAX_GAP: Duration = Duration::from_secs(5);
 
-/// The part of the time that the gaps fill. The rest lets the copies catch up.
+/// The fraction of the interval across which the starts are spread. The rest is slack for the copies to catch up.
 const FILL: f64 = 0.8;
 
 /// Takes the due time and the interval of each copy, and returns the time at which each one begins, in the same order.

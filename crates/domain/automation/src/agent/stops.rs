@@ -26,7 +26,7 @@ const MANUAL_STOP_DELAY: Duration = Duration::from_secs(600);
 /// before the event arrives. A restarting workload is also briefly listed as stopped.
 const STOP_EVENT_DELAY: Duration = Duration::from_secs(10);
 
-/// After a boot, a second read shows that a workload was not just being stopped.
+/// After a boot, the agent reads again after this delay, to rule out that someone was just stopping the workload.
 const SECOND_READ_DELAY: Duration = Duration::from_secs(1);
 
 /// For this long after a member boots, the agent treats an unexplained stop of a stack's workload as a crash.
@@ -43,7 +43,7 @@ const AUTORESTART_KEYS: [&str; 2] = ["boot.autorestart", "user.healthcheck.enabl
 #[derive(Debug, Default)]
 pub struct Stops {
     events: BTreeMap<String, (StopCause, Moment)>,
-    /// The workloads that this agent has seen running since their member last answered again.
+    /// The workloads that this agent has seen running since their member was last unreachable.
     seen_running: BTreeSet<String>,
 }
 
@@ -71,7 +71,7 @@ impl Stops {
         self.events.retain(|_, (by, _)| *by != StopCause::Itself);
     }
 
-    /// Notes which workloads run.
+    /// Records which workloads are running.
     pub(super) fn observe(&mut self, view: &FleetView<'_>) {
         let workloads = view
             .apps
@@ -87,7 +87,8 @@ impl Stops {
             .collect();
     }
 
-    /// Returns how long a workload must seem to have missed its autostart. For a moment, a person's stop looks the same.
+    /// Returns how long a workload must appear to have missed its autostart before the agent starts it. A stop by a
+    /// person briefly looks the same.
     pub(super) fn boot_delay(&self, workload: &Workload) -> Duration {
         if self.seen_running.contains(&workload.name) {
             STOP_EVENT_DELAY
@@ -134,12 +135,12 @@ pub(super) fn presumed_crash(
     if rollout_record.is_restarting(workload) {
         return Some(STOP_EVENT_DELAY);
     }
-    // A missing share fails the start. Incus then notes a start and a stop, and sends no event.
+    // A missing share makes the start fail. Incus then records a start and a stop, but sends no event.
     if spec.has_shares() && workload.restarted && workload.healthy_since.is_none() {
         return Some(STOP_EVENT_DELAY);
     }
-    // At a boot, Incus's own start may have failed like that, with the health stamp still in place. And the apps of a
-    // stack start in any order, so one may exit because its database isn't up yet.
+    // After a boot, Incus's autostart may have failed on a missing share too, which leaves `healthy_since` set. Also,
+    // the apps of a stack start in any order, so one may exit because its database isn't up yet.
     let depends_on_others = spec.has_shares() || spec.stack.is_some();
     let is_recent = now.since(*observation.last_starts.get(&workload.name)?) < BOOT_WINDOW;
     (depends_on_others && workload.restarted && is_recent).then_some(STOP_EVENT_DELAY)

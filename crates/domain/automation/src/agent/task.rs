@@ -1,4 +1,4 @@
-//! The work that the acting agent can order.
+//! The kinds of background tasks that the acting agent can start.
 
 use domain_fleet::store::AppRecord;
 use domain_fleet::store::rollout_record::RolloutRecord;
@@ -45,7 +45,7 @@ pub enum Task {
     Move {
         unit: Unit,
     },
-    /// Does a duty for the data of an app or a stack.
+    /// Runs a data protection task for an app or a stack, such as a copy, a backup or a failover.
     Protect {
         unit: Unit,
         duty: domain_protection::duty::Duty,
@@ -70,7 +70,7 @@ pub enum Task {
         record: Box<AppRecord>,
         step: crate::update::Step,
     },
-    /// Follows the current run of a `homelab_job`, or else begins the one that its schedule asks for.
+    /// Monitors the current run of a `homelab_job`. If there is none, starts the run that is due by its schedule.
     Run(String),
     /// Adds events to the history.
     Log {

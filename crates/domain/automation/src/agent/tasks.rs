@@ -80,7 +80,8 @@ impl Agent {
         is_due.then_some(Task::ContinueReboot)
     }
 
-    /// Whether the person's process with the id `run` has ended during `work`. `None` stands for the agent.
+    /// Whether the apply or CLI process with the id `run` has ended, judged by its heartbeat. `None` stands for the
+    /// agent, and always counts as ended.
     pub(super) fn has_ended(
         &mut self,
         view: &FleetView<'_>,

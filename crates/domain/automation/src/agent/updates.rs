@@ -1,4 +1,4 @@
-//! Chooses the acting agent's tasks that look images up and update apps.
+//! Chooses the acting agent's tasks for automatic updates: resolving the digests of images, and updating apps.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,8 @@ impl Agent {
                 .filter(|(at, _)| self.timers.has_elapsed(at.since(view.now)))
                 .map(|(_, lookup)| lookup),
         );
-        // The apps of a stack share their data, so they take turns. The end of an update comes before the next one.
+        // The apps of a stack share their data, so they update one at a time. Finishing an update takes precedence over
+        // starting the next.
         let mut tasks: BTreeMap<Unit, Option<Task>> = BTreeMap::new();
         for (spec, record) in fleet.auto_updated() {
             let task = tasks.entry(Unit::of(spec)).or_default();

@@ -1,11 +1,11 @@
-//! Checks for certificates that expire.
+//! Checks for certificates that expire soon.
 
 use domain_fleet::report::Finding;
 use domain_fleet::report::object::Object;
 use domain_spec::value::certificate::expiry;
 use domain_spec::value::moment::Moment;
 
-/// Incus renews a certificate from ACME with at least 18 of its 90 days left.
+/// This stays below the 18 of 90 days that an ACME certificate has left, at least, when Incus renews it.
 const SERVER_NOTICE_DAYS: u64 = 14;
 const CLIENT_NOTICE_DAYS: u64 = 60;
 

@@ -38,7 +38,7 @@ pub struct IncusOs {
 }
 
 impl ClockReading {
-    /// Describes a difference that a slow response doesn't explain.
+    /// Describes the clock skew, if it is too large even after allowing for the request's latency.
     fn skew(self) -> Option<String> {
         if self.shown.since(self.received) > MAX_CLOCK_SKEW {
             return Some(format!(

@@ -21,7 +21,7 @@ pub struct ManagedBridge {
 /// An address at which no TCP port of an app accepts a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SilentEndpoint {
-    /// The address with the first port.
+    /// The address, with the app's first port.
     pub endpoint: SocketAddrV4,
     /// Whether a machine has refused the connection, as opposed to dropping it.
     pub is_refused: bool,
@@ -81,7 +81,8 @@ pub(super) fn check(observation: &Observation, facts: &Facts, report: &mut Repor
             silent.advice(),
         ));
     }
-    // Before the first app, no connection can show the fault.
+    // Until the first app exists, no connection can reveal that Docker's firewall drops forwarded packets, so warn in
+    // advance.
     if facts.networks.contains_key("docker0") && facts.instances.is_empty() {
         report.notes.push(Finding::new(
             "Docker runs beside Incus",

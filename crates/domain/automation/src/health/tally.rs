@@ -1,5 +1,5 @@
-//! Turns the results of one repeated check into a [`Condition`]. One result alone changes little, so that a short
-//! hiccup moves no traffic and causes no write.
+//! Turns the results of one periodic health check into a [`Condition`]. Most changes need several results in a row, so
+//! that a brief failure moves no traffic and causes no write.
 
 use core::mem::{Discriminant, discriminant};
 
@@ -12,7 +12,8 @@ const FAILURES: u32 = 3;
 /// The number of successes in a row that make it healthy again.
 const SUCCESSES: u32 = 2;
 
-/// The failures of an endpoint after which the acting agent writes the forward again, and after which that has not helped.
+/// Two thresholds for an endpoint's failures in a row. At the first, the acting agent rewrites the network forward. At
+/// the second, the rewrite hasn't helped and the endpoint counts as blocked.
 const MISROUTED: [u32; 2] = [2, 4];
 
 /// The length limit of a reason, in characters. One config key holds the reasons of all workloads of a member.
@@ -23,7 +24,7 @@ const LONGEST_REASON: usize = 240;
 pub enum Outcome {
     Passed,
     Failed(String),
-    /// The agent's own way to the workload has failed.
+    /// The agent could not reach the workload because of a fault on its own side.
     Unknown(String),
     /// The workload accepts a connection, but its endpoint doesn't.
     NotForwarded(String),
@@ -38,7 +39,7 @@ pub struct Tally {
     condition: Option<Condition>,
 }
 
-/// The last results, which are all of one kind.
+/// The latest run of consecutive results of the same kind.
 #[derive(Debug)]
 struct Streak {
     kind: Discriminant<Outcome>,
@@ -47,7 +48,7 @@ struct Streak {
 }
 
 impl Tally {
-    /// `condition` is the last known one, for example from before a restart of the agent.
+    /// Creates a tally. `condition` is the last known condition, for example from before a restart of the agent.
     pub fn new(run: String, starts_until: Option<Moment>, condition: Option<Condition>) -> Self {
         Self {
             run,

@@ -1,4 +1,4 @@
-//! Lists what the agent of a member checks.
+//! Lists the health checks that each agent runs on the workloads of its own member.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -72,8 +72,9 @@ impl Target {
     }
 }
 
-/// Whether any app is isolated, is on a private network, or has a check or an endpoint that the agents reach over the network, a machine waits to join, the fleet
-/// uses network leases, or [`needs_dns`] holds.
+/// Whether the agents need a network. They do if an app is isolated, is on a private network, or has a check or an
+/// endpoint that they reach over the network. They also do if a machine waits to join, the fleet uses network leases,
+/// or [`needs_dns`] holds.
 pub fn needs_network(fleet: &Fleet) -> bool {
     let records = fleet.apps.values().filter(|record| !record.is_destroyed());
     fleet.pending_members().next().is_some()
@@ -91,7 +92,7 @@ pub fn needs_network(fleet: &Fleet) -> bool {
         })
 }
 
-/// Whether the agents send notifications, or look images up on a server.
+/// Whether the agents need DNS: they send notifications, or resolve images on a server.
 pub fn needs_dns(fleet: &Fleet) -> bool {
     fleet
         .agent_settings()
@@ -104,7 +105,7 @@ pub fn needs_dns(fleet: &Fleet) -> bool {
 /// Returns the checks of all workloads on `member`. A workload is checked once its trial has seen it healthy.
 pub fn on_member(view: &FleetView<'_>, member: &Option<String>) -> Vec<Target> {
     let mut targets = Vec::new();
-    // The kill switch of a VPN app keeps the agent out, and its ports belong to its clients.
+    // The kill switch of a VPN app blocks the agent, and the app's ports belong to the apps that use its network.
     let owners = BTreeSet::from_iter(view.fleet.network_owners());
     for (app, observation) in &view.apps {
         let record = view
@@ -156,7 +157,7 @@ pub fn on_member(view: &FleetView<'_>, member: &Option<String>) -> Vec<Target> {
     targets
 }
 
-/// Returns `None` for the check `running`, which the instance list answers.
+/// Returns the workload's check. Returns `None` if it would only test `running`, which the instance list already shows.
 fn check(
     spec: &AppSpec,
     record: &AppRecord,

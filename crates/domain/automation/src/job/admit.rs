@@ -34,7 +34,7 @@ pub fn check_entry(name: &str, job: &JobRecord, applier: Applier<'_>) -> Result<
             ),
         );
     }
-    // Any create takes over a job whose create has never finished.
+    // Any configuration may create a job whose earlier create never finished, and so take it over.
     let Some(entry) = entry.filter(|entry| !applier.is_new || entry.created.is_some()) else {
         return Ok(());
     };
@@ -60,7 +60,7 @@ pub fn check_entry(name: &str, job: &JobRecord, applier: Applier<'_>) -> Result<
     }
 }
 
-/// Returns the issues of a job with the apps of the fleet.
+/// Validates a job against the fleet's apps: no app may have its name, and the app that it executes in must exist.
 pub fn check_apps(spec: &JobSpec, fleet: &Fleet) -> Vec<Issue> {
     let has_app = |name: &str| {
         let record = fleet.apps.get(name);
@@ -81,7 +81,7 @@ pub fn check_apps(spec: &JobSpec, fleet: &Fleet) -> Vec<Issue> {
 
 /// Refuses a container in a project where LXC can't log its exit code.
 pub fn check_project(spec: &AppSpec, facts: &Facts) -> Option<Issue> {
-    // The checks of a stack report that too.
+    // For a job in a stack, the stack's checks already report this.
     (facts.forbids_low_level() && spec.stack.is_none()).then(|| {
         let project = &facts.project;
         Issue::new(
@@ -113,7 +113,8 @@ pub fn predecessor(before: &JobRecord) -> Option<PreviousRevision<'_>> {
     })
 }
 
-/// Keeps the image's digest and the beginning of the schedule, where the declaration has not changed them.
+/// Carries the image digest and the schedule's start time over from the previous revision, unless the declaration has
+/// changed the image or the schedule.
 pub fn continue_from(mut spec: JobSpec, before: &JobRecord, now: Moment) -> JobSpec {
     let published = before.spec();
     if let Some(schedule) = &mut spec.schedule {
@@ -122,7 +123,7 @@ pub fn continue_from(mut spec: JobSpec, before: &JobRecord, now: Moment) -> JobS
             .filter(|old| (&old.cron, &old.timezone) == (&schedule.cron, &schedule.timezone));
         schedule.since = same.map_or(now, |old| old.since);
     }
-    // After a failure, the user may have rebuilt the image under the same name.
+    // After a failed run, don't keep the digest: the user may have rebuilt the image under the same name.
     if let Action::Container(container) = &mut spec.action
         && let Some(old) = published.and_then(JobSpec::container)
         && let Some(digest) = old.digest_for(container)

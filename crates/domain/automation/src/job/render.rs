@@ -1,4 +1,5 @@
-//! Renders the container of a run: the workload of an app that Incus never starts or moves by itself.
+//! Renders the container for one run of a job. It is like an app's workload, except that Incus never starts or moves it
+//! automatically.
 
 use domain_spec::app::AppSpec;
 use domain_spec::app::keys::EVACUATE;

@@ -359,7 +359,7 @@ impl App<'_> {
         found
     }
 
-    /// Reports an app that no apply has reached since a change of `isolated` of the stack.
+    /// Reports an app that no apply has rolled out since its stack's `isolated` setting changed.
     fn isolation_problem(&self) -> Option<Finding> {
         let (fleet, name) = (self.view.fleet, self.spec.stack.as_deref()?);
         let stack = fleet.stack(name)?;
@@ -383,7 +383,7 @@ impl App<'_> {
         })
     }
 
-    /// Reports a stopped workload whose last start has failed for a share.
+    /// Reports a stopped workload whose last start failed because of a share.
     fn share_problem(&self, workload: &Workload) -> Option<Finding> {
         let status = self.record.status.as_ref()?;
         let error = status.last_error.as_ref()?;
@@ -408,7 +408,8 @@ impl App<'_> {
             Some(StopCause::Rollout) => return None,
             Some(StopCause::Person(person)) => format!("Workload {name} was stopped by {person}"),
             _ if let Some(waiting) = self.share_problem(workload) => return Some(waiting),
-            // Incus notes a start before it lists the instance as running. The report has the unfinished rollout.
+            // Incus records a start before it lists the instance as running. The report already mentions the unfinished
+            // rollout.
             None if has_missed_autostart
                 && self.view.fleet.is_changing(self.name)
                 && !rollout_record.serves(workload) =>
@@ -436,7 +437,7 @@ impl App<'_> {
             {
                 (None, "The agent restarts the workload.".to_owned())
             }
-            // A start by hand would run it without its volumes.
+            // Don't suggest `incus start`: that would run the workload without its volumes.
             _ if workload.released => (None, "It stays off until you run `tofu apply`.".to_owned()),
             _ => (
                 None,
@@ -453,7 +454,8 @@ impl App<'_> {
         })
     }
 
-    /// `homelabctl stop` and `start` refuse the agent app.
+    /// Returns the advice for a stopped agent. It differs from other apps, because `homelabctl stop` and `start` refuse
+    /// the agent app.
     fn stopped_agent_help(&self, workload: &str) -> String {
         let next = if self.is_repaired_by_agent {
             format!(

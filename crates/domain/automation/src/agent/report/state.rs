@@ -1,4 +1,4 @@
-//! Sums an app up in one word.
+//! Summarizes the state of an app in one word for the status report.
 
 use domain_fleet::view::FleetView;
 use domain_protection::recovery;
@@ -55,7 +55,7 @@ impl AppState {
         }
     }
 
-    /// Returns the word that the JSON has.
+    /// Returns the state's name as it appears in JSON.
     pub fn keyword(self) -> &'static str {
         match self {
             Self::Healthy => "healthy",

@@ -39,7 +39,7 @@ const UUID: &str = "volatile.uuid";
 /// The fingerprint of the image from which an instance was created.
 pub const BASE_IMAGE: &str = "volatile.base_image";
 
-/// Incus starts an instance at boot if this key is `RUNNING`. A person's stop sets it to `STOPPED`.
+/// Incus starts an instance at boot if this key is `RUNNING`. A manual stop sets it to `STOPPED`.
 pub const LAST_POWER: &str = "volatile.last_state.power";
 
 /// The config key that is `oci` on an instance of an OCI image.
@@ -136,7 +136,8 @@ pub struct Workload {
     pub image: String,
     /// The hash of the spec that the workload was created from. Empty if unknown.
     pub spec: String,
-    /// The hash of what can't change in place. Empty if nothing can, or an older provider created the workload.
+    /// The hash of the settings that can't change in place. Empty if no setting can change in place, or an older
+    /// provider created the workload.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub unsized_spec: String,
     pub status: Status,
@@ -273,19 +274,20 @@ pub struct Observation {
     /// The workloads that are OCI containers, by instance name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub containers: BTreeMap<String, Container>,
-    /// The workloads that Incus has created from an OCI image. `containers` lacks those without `oci.entrypoint`.
+    /// The workloads that Incus has created from an OCI image. Unlike `containers`, this includes those without
+    /// `oci.entrypoint`.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub from_oci_image: BTreeSet<String>,
-    /// The files that reload, by instance name.
+    /// The files whose change reloads a workload, by instance name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub files: BTreeMap<String, ObservedFiles>,
-    /// The segment of each workload that has a kept log.
+    /// The name of the log segment of each workload whose log is kept.
     #[serde(skip)]
     pub kept_logs: BTreeMap<String, String>,
     /// The workloads that the agent starts after a boot, instead of Incus.
     #[serde(skip)]
     pub started_by_agent: BTreeSet<String>,
-    /// The workloads that have the hook of a network lease, each with the MAC addresses that it guards.
+    /// The workloads that have the LXC hook for a network lease, each with the MAC addresses that the hook guards.
     #[serde(skip)]
     pub guarded: crate::store::network_lease::Cards,
     /// The workloads that Incus deletes when they stop.
@@ -297,7 +299,8 @@ pub struct Observation {
     /// The NICs of the workloads, by instance name.
     #[serde(skip)]
     pub nics: BTreeMap<String, Nics>,
-    /// The running workloads that should use the network of another app, but are not in that of its current run.
+    /// The running workloads that should share another app's network, but have not joined it since either side last
+    /// started.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub detached: BTreeSet<String>,
     /// The bridges and network forwards for the app's `service`. `None` during a plan, or if the app doesn't use them.
@@ -333,7 +336,7 @@ pub struct Observation {
     /// Members on which the app's Incus project may not create instances, and those in `lacking`.
     #[serde(skip)]
     pub forbidden: BTreeSet<String>,
-    /// Members that lack a device of `workload.devices_everywhere`, each with the name of one.
+    /// Members that lack a device of `workload.devices_everywhere`, each with the name of one missing device.
     #[serde(skip)]
     pub lacking: BTreeMap<String, String>,
     /// The members, or the single server, that can't run the app's virtual machines. They are also in `forbidden`.
@@ -389,8 +392,8 @@ pub enum Probe {
 }
 
 impl Observation {
-    /// Returns the evacuated workloads whose old member is online, each with that member. Their evacuation has failed
-    /// half-way, or the restore has skipped them.
+    /// Returns the evacuated workloads whose old member is online, each with that member. Either the evacuation failed
+    /// half-way, or Incus skipped them when it restored the member.
     pub fn left_by_evacuation(&self) -> impl Iterator<Item = (&String, &String)> {
         let is_elsewhere = |name: &str, origin: &String| {
             self.workload(name)

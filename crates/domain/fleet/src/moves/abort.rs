@@ -1,7 +1,8 @@
-//! The way back to the old volumes, for a move, a restore or a failover that can't finish.
+//! Plans the abort of a move, a restore or a failover that can't finish. An abort returns the app or stack to its old
+//! volumes.
 //!
-//! The way back is an ordinary record in the phase `Committed`, whose clones come from the old volumes. It is
-//! the record of a restore if the new volumes must stay restorable, or if their member is fenced.
+//! This return, the *way back*, is an ordinary record in the phase `Committed`, whose clones come from the old volumes.
+//! It is recorded as a restore if the new volumes must stay restorable, or if their member is fenced (known to be off).
 
 use domain_spec::app::place::Place;
 use domain_spec::value::moment::Moment;
@@ -12,7 +13,7 @@ use crate::observation::Workload;
 use crate::site::Site;
 use crate::volume_copy::{Source, StoredVolume, VolumeCopy};
 
-/// The `error` of the way back.
+/// The `error` in the record that an abort stores.
 pub(super) const ABORTED: &str = "the move was aborted";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,12 +25,13 @@ pub struct Abort {
 }
 
 impl MoveRecord {
-    /// Plans the way back. Returns `None` if the unit keeps its current data, so that a takeover ends the move.
+    /// Plans the return to the old volumes. Returns `None` if the unit keeps its current data. The caller then ends the
+    /// move by taking it over.
     pub fn plan_abort(&self, site: &Site, now: Moment) -> Result<Option<Abort>, String> {
         let (unit, is_stranded) = (&self.unit, self.check_not_stranded(site).is_err());
         let copy = match self.committed_copy() {
             _ if self.phase == Phase::CleaningUp && !is_stranded => return Ok(None),
-            // A repeated abort finishes the way back, unless that has lost its own member or volumes.
+            // A repeated abort continues the earlier one, unless that one has lost its target member or its volumes.
             _ if self.is_returning()
                 && site.is_reachable(self.home())
                 && self.check_clones(site).is_ok() =>
@@ -66,7 +68,8 @@ impl MoveRecord {
         Ok(Some(abort))
     }
 
-    /// Whether this record is the committed way back, after an abort or after the apps have failed on their new volumes.
+    /// Whether this record is a committed return to the old member or data. That follows an abort, or a failure of the
+    /// apps on their new volumes.
     pub fn is_returning(&self) -> bool {
         self.error.is_some() && matches!(self.phase, Phase::Committed | Phase::Starting)
     }
@@ -77,7 +80,8 @@ impl MoveRecord {
             error: Some(ABORTED.to_owned()),
             obstacle: None,
             begins_again: false,
-            // The new volumes become rescue volumes under the new id, so they stay. A restore deletes no old volume.
+            // The new volumes are kept, because they become rescue volumes under the new id. A restore deletes no old
+            // volume.
             retired: self
                 .restore
                 .is_none()
@@ -116,7 +120,7 @@ impl MoveRecord {
 }
 
 impl Abort {
-    /// Says what the abort does and what it loses, one sentence per line.
+    /// Describes what the abort does and which data is lost, one sentence per line.
     pub fn describe(&self, site: &Site) -> Vec<String> {
         let MoveRecord { unit, copy, .. } = &self.undone;
         let (noun, VolumeCopy { from, to, .. }) = (self.undone.noun(), copy);
@@ -162,7 +166,8 @@ impl Abort {
         workloads
     }
 
-    /// Returns the workloads on the new volumes that the abort must stop, or why it must be planned again.
+    /// Returns the workloads on the new volumes, which the abort must stop. Fails if their fenced member has returned:
+    /// the abort must then be planned again.
     pub fn new_workloads<'a>(
         &self,
         site: &'a Site,
@@ -182,7 +187,8 @@ impl Abort {
         }
     }
 
-    /// Returns the renames that take the live names from the old volumes, as the move would have done.
+    /// Returns the renames that turn the old volumes into rescue volumes, as the move would have done. This frees their
+    /// live names.
     pub fn rescues(&self, site: &Site) -> Vec<Rename> {
         self.undone.rescues(site)
     }

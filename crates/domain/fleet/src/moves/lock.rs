@@ -1,7 +1,8 @@
-//! The revisions that lock an entry for a move, and unlock it.
+//! Builds the revisions that lock and unlock an entry, the stored desired state of an app or stack, during a move.
 //!
-//! For some seconds of a move, no volume has the live name, and a rollout would create an empty one. So the move
-//! publishes a revision with the executor `move`. It stops running rollouts, and applies and agents leave such an entry alone.
+//! For some seconds of a move, no volume has the name that the app mounts, and a rollout would create an empty one. So
+//! the move publishes a revision with the executor `move`. That revision stops running rollouts, and applies and agents
+//! don't change the entry while it is locked.
 
 use std::collections::BTreeSet;
 
@@ -35,7 +36,8 @@ impl<D: Clone> Entry<D> {
 }
 
 impl Entry<AppSpec> {
-    /// Like [`Entry::locked`]. The `last_good` of an idle entry is from before its last change, so this renews it.
+    /// Like [`Entry::locked`], but also sets `last_good` of an idle entry to the current spec. The stored value
+    /// predates the entry's last change.
     #[must_use]
     pub fn locked_app(&self) -> Self {
         let mut next = self.locked();
@@ -95,7 +97,8 @@ impl Fleet {
             .collect()
     }
 
-    /// Whether the unit has a lock that no move will remove. A process that was paused can write one after its move has ended.
+    /// Whether the unit has an orphaned lock, which no move will remove. A paused process can write one after its move
+    /// has ended.
     pub fn has_stray_lock(&self, unit: &Unit) -> bool {
         self.locked.contains(unit)
             && self
@@ -109,12 +112,12 @@ impl Fleet {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Starter {
     Move,
-    /// The move can't wait for the apps' member, or it would block the next failover, restore or apply.
+    /// The agent does. If the move waited for the apps' member, it would block the next failover, restore or apply.
     Agent,
 }
 
 impl MoveRecord {
-    /// Returns the unit's unfinished move, taken over by the process `run`, or why it must wait.
+    /// Returns the unit's unfinished move, taken over by the process `run`. Fails if another operation blocks it.
     pub fn resume(
         unit: &Unit,
         site: &Site,
@@ -123,7 +126,8 @@ impl MoveRecord {
     ) -> Result<Option<Self>, String> {
         operation::check(&site.fleet, Kind::Resume, &[Target::Unit(unit)], site.now)?;
         let current = site.fleet.moves.get(unit).map(|(_, record)| record.clone());
-        // A stranded move keeps its record, which is the way back to its old volumes.
+        // A stranded move (one whose live volume is gone) keeps its record, because an abort needs it to find the old
+        // volumes.
         let is_stranded = current
             .as_ref()
             .is_some_and(|record| record.check_not_stranded(site).is_err());
@@ -138,7 +142,8 @@ impl MoveRecord {
         Ok(record)
     }
 
-    /// Returns a move that only removes a stray lock, or why the apps must stay locked.
+    /// Returns a move that only removes an orphaned lock. Fails if the unit's data is incomplete: the apps must then
+    /// stay locked.
     fn unlocking(unit: &Unit, site: &Site, author: &Author) -> Result<Self, String> {
         let name = unit.argument();
         site.check_complete(unit).map_err(|reason| format!("{unit} stays locked, because {reason}. `homelabctl restore {name}` brings data back"))?;
@@ -158,7 +163,7 @@ impl MoveRecord {
         })
     }
 
-    /// Returns why the apps can never start on the member that has had their data.
+    /// Fails if the member that had the apps' data was removed from the cluster, so that they can never start there.
     pub fn check_home(&self, members: &[Member]) -> Result<(), String> {
         let home = self.home();
         if home.is_empty() || members.is_empty() || members.iter().any(|one| one.name == home) {
@@ -189,8 +194,8 @@ impl MoveRecord {
         )
     }
 
-    /// Whether a move has unlocked an app without finishing its rollout. Unlike an upgrade, such a revision counts its
-    /// own spec as the last good one.
+    /// Whether a move has unlocked an app without finishing its rollout. In such a revision, unlike in an upgrade,
+    /// `last_good` equals the spec.
     pub fn must_roll_out(record: &AppRecord) -> bool {
         record.progress() != Progress::Done
             && !record.is_destroyed()

@@ -5,7 +5,7 @@ use domain_spec::value::moment::Moment;
 use super::MoveRecord;
 use crate::volume_copy::Role;
 
-/// A message lists this many volumes. More are written as a range.
+/// The most volumes that a message lists by name. More are written as a range.
 const NAMED_VOLUMES: usize = 3;
 
 impl MoveRecord {
@@ -16,7 +16,7 @@ impl MoveRecord {
             .as_ref()
             .filter(|restore| restore.is_failover && self.error.is_none())?;
         let from = &self.copy.from;
-        // The member may have outlived its last heartbeat, so that time is not the end of the span.
+        // The member may have run on after its last heartbeat, so the lost writes may extend past that time.
         let span = format!(
             "the writes from {} until {from} failed are lost, and its last heartbeat was at {}",
             in_whole_seconds(&print(restore.point.at)),
@@ -37,7 +37,8 @@ impl MoveRecord {
     }
 }
 
-/// Removes the fraction of a second. Also writes a UTC time of Incus, such as `2026-01-02 03:04:05.6 +0000 UTC`, in RFC 3339.
+/// Removes the fraction of a second. Also converts Incus's UTC format, such as `2026-01-02 03:04:05.6 +0000 UTC`, to
+/// RFC 3339.
 fn in_whole_seconds(time: &str) -> String {
     let (whole, rest) = time
         .split_at_checked("2026-01-02T03:04:05".len())

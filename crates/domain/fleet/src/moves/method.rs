@@ -1,4 +1,4 @@
-//! The ways in which a workload reaches another member.
+//! Chooses how a workload moves to another member: replacement, live migration, restart, or a copy of its volumes.
 
 use std::collections::BTreeSet;
 
@@ -23,7 +23,7 @@ pub enum Method {
 
 impl Method {
     pub fn of(spec: &AppSpec) -> Self {
-        // A live migration takes the root disk along, and allows no other local volume.
+        // A live migration copies the root disk itself, and allows no other local volume.
         let is_copied =
             |volume: &Volume| volume.class == VolumeClass::Local && !spec.live_migration;
         if spec.stack.is_some() || spec.data_volumes().values().any(is_copied) {
@@ -55,7 +55,7 @@ impl Method {
         matches!(self, Self::Restart | Self::Copy)
     }
 
-    /// Completes a sentence about a workload that moves to `to`.
+    /// Describes what happens to a workload that moves to `to`. The caller puts the workload's name in front.
     pub fn describe(self, workload: &Workload, to: &str) -> String {
         match self {
             Self::Replace => format!("keeps serving until a new generation on {to} is healthy"),
@@ -72,7 +72,8 @@ impl Method {
 }
 
 impl Unit {
-    /// Returns the units that only a move of data takes off their member, and whose declaration may allow that move.
+    /// Returns the units that can leave their member only if their data is copied, and whose declaration may allow that
+    /// move.
     pub fn with_data(fleet: &Fleet) -> BTreeSet<Self> {
         let specs = fleet
             .apps

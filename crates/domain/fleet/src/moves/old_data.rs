@@ -1,4 +1,5 @@
-//! Guards the old volumes of an unfinished move. Once the new volumes are lost, they have the only copy of the data.
+//! Protects the old volumes of an unfinished move. If the new volumes are lost, the old ones are the only copy of the
+//! data.
 
 use super::{MoveRecord, Phase};
 use crate::observation::{Status, Workload};
@@ -7,12 +8,13 @@ use crate::store::Fleet;
 use crate::volume_copy::{DATA_OF, ORIGIN, Role, Source, StoredVolume, VolumeCopy};
 
 impl MoveRecord {
-    /// Returns the copy whose commit has given the live data to its member `to`. `None` if no old volumes are kept.
+    /// Returns the committed copy, which has made its member `to` the holder of the live data. `None` if no old volumes
+    /// are kept.
     pub(super) fn committed_copy(&self) -> Option<VolumeCopy> {
         match (self.phase, &self.restore) {
             (_, Some(restore)) if restore.replaced.0.len() < self.copy.volumes.len() => None,
             (Phase::Committed | Phase::Starting, _) => Some(self.copy.clone()),
-            // The move back has failed, so the first move counts.
+            // The move back has failed, so the copy of the first move is still the committed one.
             (Phase::RollingBack, None) => Some(VolumeCopy {
                 id: self.retired.last()?.clone(),
                 ..self.copy.reversed()
@@ -33,8 +35,8 @@ impl MoveRecord {
         })
     }
 
-    /// Whether the data can't return to `member`, because a volume has switched and an old one is lost.
-    /// This also holds for the restore that replaces such a move, and so begins on another member.
+    /// Whether the data can't return to `member`, because one volume has already switched and an old volume is lost.
+    /// Also true for a restore that replaces such a move, and therefore begins on another member.
     pub(crate) fn has_left(&self, member: &str, site: &Site) -> bool {
         let sources = || self.copy.volumes.iter();
         self.owns_apps() && member != self.copy.from
@@ -54,7 +56,8 @@ impl MoveRecord {
             .or(self.old_volume(source, site))
     }
 
-    /// Returns why the move must not go on: a live volume is gone, and its old volume or its copy still has the data.
+    /// Fails if the move is stranded: a live volume is gone, but its old volume or its copy still has the data. The
+    /// move must not continue then.
     pub fn check_not_stranded(&self, site: &Site) -> Result<(), String> {
         let home = self
             .committed_copy()
@@ -78,7 +81,8 @@ impl MoveRecord {
         }
     }
 
-    /// Returns why the clean-up must wait: the member with the new volumes may never return.
+    /// Fails while the member with the new volumes is offline or doesn't answer. The clean-up must wait, because that
+    /// member may never return.
     pub fn check_clean_up(&self, site: &Site) -> Result<(), String> {
         let Some(VolumeCopy { to, .. }) = self.committed_copy() else {
             return Ok(());
@@ -94,7 +98,8 @@ impl MoveRecord {
         }
     }
 
-    /// Returns why a committed move has nothing left to switch, to return to or to restore, as after the removal of its only member.
+    /// Fails if a committed move has no data left to switch to, return to or restore, for example after its only member
+    /// was removed.
     pub fn check_not_lost(&self, site: &Site) -> Result<(), String> {
         let copy = &self.copy;
         let has_data = |one: &StoredVolume| {
@@ -131,7 +136,8 @@ pub(super) fn missing(source: &Source, member: &str) -> String {
 }
 
 impl Fleet {
-    /// Returns why the live volume `name` must not be created empty: an unfinished move keeps its data.
+    /// Fails if an unfinished move keeps the old data of the live volume `name`. That volume must not be created empty
+    /// then.
     pub(crate) fn check_not_moving(
         &self,
         name: &str,

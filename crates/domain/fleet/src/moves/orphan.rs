@@ -1,4 +1,4 @@
-//! Finds the copy or the old volumes of a move that are the last holders of its data.
+//! Finds the data that survives a broken move, in its copies or its old volumes, and returns it as a restore point.
 
 use super::MoveRecord;
 use super::abort::ABORTED;
@@ -8,13 +8,13 @@ use crate::site::Site;
 use crate::volume_copy::{Source, StoredVolume};
 
 impl MoveRecord {
-    /// Returns the data that only this record knows of. A restore must record it before it replaces the move.
+    /// Returns the data that only this record refers to. A restore must record that point before it replaces the move.
     pub fn surviving_data(&self, site: &Site) -> Option<Point> {
         self.orphaned_copy(site)
             .or_else(|| self.retired_volumes(site))
     }
 
-    /// Returns the old volumes that a move has renamed, if it can't go on with its new ones.
+    /// Returns the old volumes that a move has renamed, if the move can't continue with its new volumes.
     fn retired_volumes(&self, site: &Site) -> Option<Point> {
         let point_of = |id: &String| {
             let holder = |old: &Source| {
@@ -36,7 +36,7 @@ impl MoveRecord {
         sets.filter(|_| is_stuck).find_map(point_of)
     }
 
-    /// Returns the copy of a move as a rescue point, if the move has lost the volumes that have the same data.
+    /// Returns the move's copy as a rescue point, if the other volumes with the same data are lost.
     pub fn orphaned_copy(&self, site: &Site) -> Option<Point> {
         // A destroy deletes the original on purpose.
         site.fleet.protection(&self.unit)?;
@@ -51,7 +51,8 @@ impl MoveRecord {
         })
     }
 
-    /// Returns the last good round, if the move has lost its original. After the commit, it must also have lost a new volume.
+    /// Returns the last completed copy round, if the original volumes are lost. After the commit, a new volume must be
+    /// lost too.
     fn last_good_round(&self, site: &Site) -> Option<Point> {
         let copy = &self.copy;
         if self.restore.is_some() || copy.rounds == 0 {
@@ -78,9 +79,10 @@ impl MoveRecord {
         (!has_old_volumes && !has_new_volumes && point.exists(&site.volumes)).then_some(point)
     }
 
-    /// Returns the copy that an aborted move has committed, if the way back has lost its member or a volume.
+    /// Returns the copy that an aborted move had committed, if the abort has lost its target member or a volume.
     ///
-    /// The point needs no snapshot. The apps were stopped for the last round, and no refresh runs after the commit.
+    /// The point needs no snapshot: the apps were stopped for the last copy round, and no refresh runs after the
+    /// commit.
     fn copy_of_aborted_move(&self, site: &Site) -> Option<Point> {
         if site.is_reachable(&self.copy.to) && self.check_clones(site).is_ok() {
             return None;

@@ -1,4 +1,4 @@
-//! Tells the user what a move does, how it has ended, and how to get out of one that waits.
+//! Builds the status messages of a move: what it is doing, how it has ended, and how to recover when it is blocked.
 
 use domain_spec::value::moment::Moment;
 
@@ -41,7 +41,7 @@ impl MoveRecord {
         }
     }
 
-    /// Returns the problem of an app that the move may have stopped.
+    /// Returns the status problem for an app that the move may have stopped.
     pub fn finding(&self, app: &str, view: &FleetView<'_>) -> Finding {
         let what = match &self.restore {
             Some(restore) if restore.is_failover => "is failing over",
@@ -51,7 +51,7 @@ impl MoveRecord {
         self.describe(format!("App {app} {what}. {}", self.activity()), view)
     }
 
-    /// Returns the note about a move that doesn't affect its apps now.
+    /// Returns a status note, if the move doesn't affect its apps now.
     pub fn note(&self, view: &FleetView<'_>) -> Option<Finding> {
         (!self.owns_apps()).then(|| self.describe(self.activity(), view))
     }
@@ -89,7 +89,7 @@ impl MoveRecord {
         };
         if self.obstacle.is_some() && self.owns_apps() {
             let way_out = self.way_out(view.members);
-            // Without its member, the move can't continue.
+            // The move can't continue if its member was removed, so show only the recovery advice.
             help = if self.check_home(view.members).is_err() {
                 way_out
             } else {
@@ -102,7 +102,7 @@ impl MoveRecord {
         }
     }
 
-    /// Returns the advice for a move that waits with its apps stopped.
+    /// Returns recovery advice for a move that is blocked while its apps are stopped.
     fn way_out(&self, members: &[Member]) -> String {
         let status = |name: &str| {
             members

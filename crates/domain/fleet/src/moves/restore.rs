@@ -1,6 +1,8 @@
-//! A move whose data comes from an earlier [`Point`] instead of the live volumes: a restore, or a failover.
+//! Models restores and failovers. Each is a move whose data comes from a [`Point`] (an earlier snapshot, copy, backup
+//! or set of rescue volumes) instead of the live volumes.
 //!
-//! `Copying` clones the point, or fetches the backup, while the app runs. The replaced volumes become rescue volumes.
+//! The phase `Copying` clones the point, or fetches the backup, while the app runs. The replaced volumes are kept as
+//! rescue volumes.
 
 mod report;
 pub mod volumes;
@@ -24,13 +26,13 @@ use crate::volume_copy::{COUNTER, Source, counter};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Restore {
     pub point: Point,
-    /// The new volumes that don't get the data of their namesake in the point, each with the volume whose data it gets.
-    /// `None` leaves a volume empty.
+    /// Maps a new volume to the point's volume whose data it gets. `None` leaves the volume empty. A volume that isn't
+    /// listed gets the data of the volume with the same name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub origins: BTreeMap<String, Option<String>>,
     /// The images with which the apps start. A failover keeps the current ones, and has none here.
     pub images: Images,
-    /// The digest of the image that each app leaves.
+    /// The digest of the image that each app runs before the restore.
     pub left: BTreeMap<String, String>,
     /// The apps whose last rollout has failed, or is unfinished. They return to their last good declaration.
     pub reverts: BTreeSet<String>,
@@ -39,13 +41,14 @@ pub struct Restore {
     /// The outage in which the old member was fenced; `None` if that member answers.
     pub outage: Option<String>,
     pub is_failover: bool,
-    /// Whether the agent has begun this failover without `fence-confirm`. It must then end the old member's network lease.
+    /// Whether the agent began this failover without `fence-confirm`. The agent must then end the old member's network
+    /// lease.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub is_automatic: bool,
 }
 
 impl Restore {
-    /// Returns the entry that unlocks an app, before it gets its member. `is_committed` is false in a rollback.
+    /// Returns the entry that unlocks an app, with its member not yet set. `is_committed` is false in a rollback.
     pub fn entry(&self, app: &str, locked: &Entry, is_committed: bool) -> Entry {
         let mut entry = locked.clone();
         if let Some(info) = entry
@@ -138,7 +141,8 @@ impl MoveRecord {
         }
     }
 
-    /// Turns the record into the way back, after the apps have failed on their new data. Returns false if there is none.
+    /// Reverses the record to go back, after the apps have failed on their new data. Returns false if going back is
+    /// impossible.
     pub(super) fn turn_back(&mut self, now: Moment) -> bool {
         if let Some(restore) = &self.restore {
             if restore.outage.is_some() || restore.replaced.0.is_empty() {
@@ -179,7 +183,8 @@ impl MoveRecord {
         });
     }
 
-    /// Returns why a restore must not go on: the cluster has changed since its plan. `outage` is that of the old member.
+    /// Fails if the cluster has changed since the restore was planned. `outage` is the current outage of the old
+    /// member.
     pub fn check_restore(
         &self,
         restore: &Restore,
@@ -222,7 +227,8 @@ impl MoveRecord {
     }
 }
 
-/// Returns why a restore can't lock the entries. A move that waits for a failed member may have locked it already.
+/// Checks that a restore can lock the unit's entries. An existing lock is accepted: a move that waits for a failed
+/// member may hold it.
 pub fn check_entries(site: &Site, unit: &Unit) -> Result<(), String> {
     for app in unit.apps(&site.fleet) {
         let record = site.fleet.app(&app);

@@ -1,4 +1,5 @@
-//! Says where the next round of a move sends its data: to the move's own copies, or to those of the standby.
+//! Chooses the destination of a move's next round, which is one copy of all its volumes: the move's own copies, or the
+//! scheduled copies on the standby member.
 
 use super::MoveRecord;
 use crate::data::standby::loan::StandbyLoan;

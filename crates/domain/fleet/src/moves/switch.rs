@@ -1,4 +1,4 @@
-//! Notes in a unit's [`DataRecord`] that a restore or a failover has replaced its volumes.
+//! Updates the [`DataRecord`] of an app or stack when a restore or a failover replaces its volumes.
 
 use domain_spec::value::moment::Moment;
 
@@ -9,7 +9,7 @@ use crate::site::Site;
 use crate::store::run::HEARTBEAT_TIMEOUT;
 
 impl DataRecord {
-    /// Records that a restore replaces the live volumes. It may be called again.
+    /// Records that a restore replaces the live volumes. Idempotent.
     pub fn record_switch(&mut self, moving: &MoveRecord, site: &Site, now: Moment) {
         let Some(restore) = moving
             .restore
@@ -37,13 +37,13 @@ impl DataRecord {
         if let Some(set) = self.set_at_risk(moving).map(str::to_owned) {
             self.rescue_set(&set);
         }
-        // The snapshots of the live volumes stay with them.
+        // The snapshots of the replaced volumes now belong to the rescue volumes.
         self.points
             .iter_mut()
             .filter(|point| point.set.is_none())
             .for_each(|point| point.set.clone_from(&rescue.set));
         if moving.abandons() {
-            // A failover has no way back, and another one may replace it before its clean-up.
+            // Record this now: a failover can't be reversed, and another failover may replace it before its clean-up.
             self.note_home(moving, &site.fleet);
             let mut workloads = Workloads::new();
             for (app, workload) in moving.old_workloads(site) {
@@ -59,7 +59,7 @@ impl DataRecord {
                 workloads,
             });
         }
-        // The abort of a move brings the data back to where it was.
+        // Skip the abort of a move, which only brings the data back to where it was.
         if moving.copy.from != moving.copy.to && moving.retired.is_empty() {
             let (former, home) = self.relocated.get_or_insert_default();
             former.insert(moving.copy.from.clone());
@@ -82,12 +82,12 @@ impl DataRecord {
                 self.refused_images.insert(app.clone(), left.clone());
             }
         }
-        // A person has chosen this data, so it gets backups whatever the repository has.
+        // A user has chosen this data, so backups may begin a new series, whatever the repository contains.
         self.backup.starts_again |= !restore.is_failover;
         self.backup.starts_again &= moving.error.is_none();
         self.switched_at = Some(self.switch_time(site, now));
         (self.switched_to, self.freeze) = (Some(rescue.id.clone()), None);
-        // A round that is still running copies the replaced data.
+        // Drop a pending copy round, because it copies the replaced data.
         self.pending.remove(&PointKind::Copy);
         if restore.is_failover {
             self.failures.remove(&Activity::Copy);
@@ -96,14 +96,16 @@ impl DataRecord {
             .extend(Some(rescue).filter(|point| !point.volumes.is_empty()));
     }
 
-    /// Returns the standby's set if a late refresh could overwrite it with the volumes that `moving` restores.
+    /// Returns the id of the standby's copies, if a refresh that is still running could overwrite them with the volumes
+    /// that `moving` restores.
     pub fn set_at_risk(&self, moving: &MoveRecord) -> Option<&str> {
         let state = self.standby.as_ref()?;
         (moving.restore.is_some() && state.is_refreshing && state.copy.from == moving.copy.to)
             .then_some(&state.copy.id)
     }
 
-    /// Returns `now` by the clock of the acting agent, which dates the copies and backups. A person's clock may be wrong.
+    /// Returns `now`, corrected to the clock of the acting agent, which dates the copies and backups. The CLI's clock
+    /// may be wrong.
     fn switch_time(&self, site: &Site, now: Moment) -> Moment {
         let now = site.fleet.lead.as_ref().map_or(now, |lead| {
             now.clamp(lead.at, lead.at.plus(HEARTBEAT_TIMEOUT))

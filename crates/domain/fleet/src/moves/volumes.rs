@@ -1,4 +1,4 @@
-//! Selects the workloads and volumes that each phase of a move changes.
+//! Selects the workloads and volumes that each phase of a move changes, and checks the preconditions of each phase.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use crate::operation::{self, Kind, Target};
 use crate::site::Site;
 use crate::volume_copy::{ACTIVATED_BY, RESTORE_ID, Role, Source, StoredVolume, counter};
 
-/// A change of a volume's role: first its keys, and then its name.
+/// A change of a volume's role. The config keys are set first, and then the volume is renamed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rename {
     pub volume: StoredVolume,
@@ -34,9 +34,9 @@ impl MoveRecord {
         .collect()
     }
 
-    /// Returns why the move must not lock the apps: something has changed while the data was copied.
+    /// Fails if something has changed while the data was copied. The move must not lock the apps then.
     pub fn check_lock(&self, site: &Site) -> Result<(), String> {
-        // A move back takes over the failed rollouts of the first move.
+        // A move back skips this check, because it takes over the failed rollouts of the first move.
         let mut apps = site.apps.iter().filter(|_| self.error.is_none());
         if let Some((app, why)) =
             apps.find_map(|(app, _)| Some((app, lock::why_not_applied(app, site)?)))
@@ -68,7 +68,8 @@ impl MoveRecord {
         }
     }
 
-    /// Returns why the apps must not stop: another operation, such as a reboot, has claimed a member meanwhile, or a job has begun.
+    /// Fails if a job has begun meanwhile, or another operation, such as a reboot, has claimed a member. The apps must
+    /// not stop then.
     pub(super) fn check_members_stay(&self, site: &Site) -> Result<(), String> {
         let kind = match &self.restore {
             _ if self.error.is_some() => Kind::Resume,
@@ -91,7 +92,7 @@ impl MoveRecord {
         }
     }
 
-    /// Returns why the last copy may lack data: an old workload may have run since `stopped` was read.
+    /// Fails if an old workload may have run since `stopped` was read, because the last copy may then lack data.
     pub fn check_commit(&self, stopped: &Site, site: &Site) -> Result<(), String> {
         let before = self.old_workloads(stopped);
         let is_down = |one: &Workload| {
@@ -110,9 +111,10 @@ impl MoveRecord {
         }
     }
 
-    /// Returns the renames that are left to make the clones live, in two groups. The old volumes give up their names first.
+    /// Returns the remaining renames that make the clones live, in two groups: first the old volumes, to free their
+    /// names, and then the clones.
     pub fn renames(&self, site: &Site) -> [Vec<Rename>; 2] {
-        // A fenced member must return first.
+        // The old volumes on a fenced member can't be renamed until it returns.
         let rescues = if self.abandons() {
             Vec::new()
         } else {
@@ -134,7 +136,7 @@ impl MoveRecord {
         [rescues, sources.filter_map(activate).collect()]
     }
 
-    /// Returns the renames that are left to turn the old volumes into rescue volumes.
+    /// Returns the remaining renames that turn the old volumes into rescue volumes.
     pub(super) fn rescues(&self, site: &Site) -> Vec<Rename> {
         let rescue = |(index, source): (usize, &Source)| {
             let volume = self.old_volume(source, site)?;
@@ -175,7 +177,8 @@ impl MoveRecord {
         )
     }
 
-    /// Whether a volume with the live name was the clone. On one member, only its counter tells it from the old volume.
+    /// Whether a volume with the live name is the renamed clone. If the data stays on one member, only the counter
+    /// distinguishes it from the old volume.
     fn is_new(&self, source: &Source, volume: &StoredVolume) -> bool {
         volume.is_on(&self.copy.to) && counter(&volume.config) >= counter(&source.keys)
     }
@@ -186,7 +189,7 @@ impl MoveRecord {
             .is_some_and(|volume| self.is_new(source, volume))
     }
 
-    /// Returns why no further volume may switch: a clone is gone, so the apps would get data of different times.
+    /// Fails if a clone is gone. No further volume may switch then, or the apps would get data from different times.
     pub fn check_clones(&self, site: &Site) -> Result<(), String> {
         let mut sources = self.copy.volumes.iter().enumerate();
         match sources.find(|(index, source)| {
@@ -197,7 +200,8 @@ impl MoveRecord {
         }
     }
 
-    /// Returns why the apps must not start on the new member: a rollout would create an empty volume there.
+    /// Fails if a volume is not live on the new member. The apps must not start then, because a rollout would create an
+    /// empty volume.
     pub fn check_start(&self, site: &Site) -> Result<(), String> {
         match self
             .copy

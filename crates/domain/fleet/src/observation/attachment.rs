@@ -1,4 +1,5 @@
-//! The config key that says whose network a workload has joined. Each start of either workload ends the attachment.
+//! Tracks which workload's network another workload has joined through `network_of`. A config key stores this
+//! attachment. It ends whenever either workload starts again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,11 +9,11 @@ use super::{ListedInstance, Observation, Power, Status, Workload};
 
 const KEY: &str = "user.homelab-ops.network-of";
 
-/// The times are in Incus's format. They are empty until the workload has joined.
+/// The value of the config key. The start times are in Incus's format, and empty until the workload has joined.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Attachment {
-    /// The app that has the network.
+    /// The app that owns the network.
     pub app: String,
     /// That app's workload.
     pub owner: String,

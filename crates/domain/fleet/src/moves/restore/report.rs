@@ -81,7 +81,8 @@ impl MoveRecord {
     }
 }
 
-/// A move freezes no app for its rounds. So a round shows one moment only if it is a single, atomic snapshot.
+/// Warns if the point's data may be inconsistent. A move doesn't freeze the apps while it copies, so its copy is
+/// consistent only if it is a single, atomic snapshot.
 fn inconsistency_warning(point: &Point, site: &Site) -> Option<String> {
     let is_atomic = |source: &Source| {
         let pool = site.facts.pools.get(&source.pool);

@@ -1,4 +1,4 @@
-//! The volumes that a restore or a restore test creates, and whether they fit.
+//! Plans the volumes that a restore or a restore test creates, and checks that there is space for them.
 
 use domain_spec::value::size::parse_size;
 
@@ -21,7 +21,7 @@ pub struct RestoreVolume {
 }
 
 impl RestoreVolume {
-    /// Returns the holder, if Incus must copy all its data.
+    /// Returns `holder` if Incus must copy all its data, because a copy-on-write clone is not possible.
     pub fn fully_copied(&self, site: &Site) -> Option<&StoredVolume> {
         let StoredVolume { pool, member, .. } = &self.volume;
         let has_clones = site
@@ -94,7 +94,7 @@ impl Restore {
         job.volumes.iter().enumerate().map(new_volume).collect()
     }
 
-    /// Returns why the data doesn't fit. `spaces` has each pool of `volumes`, with the bytes that Incus must copy into it.
+    /// Checks that the data fits. `spaces` lists each pool of `volumes`, with the bytes that Incus must copy into it.
     pub fn check_space(
         &self,
         volumes: &[RestoreVolume],

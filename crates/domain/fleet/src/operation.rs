@@ -1,7 +1,7 @@
-//! Decides which operations may overlap.
+//! Decides which operations, such as applies, moves, backups and reboots, may run at the same time.
 //!
-//! `running.rs` derives the running operations from the records of the fleet, and `rules.rs` has the one table that
-//! compares a new operation with each of them. A feature keeps only its own checks, such as health and free space.
+//! `running.rs` derives the running operations from the records of the fleet. `rules.rs` has the single table that
+//! compares a new operation with each of them. Each feature adds only its own checks, such as health and free space.
 
 mod rules;
 pub mod running;
@@ -17,7 +17,7 @@ use crate::unit::Unit;
 
 pub use rules::{Rule, rule};
 
-/// An operation that asks to begin.
+/// The kind of an operation that is about to begin.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     Apply,
@@ -74,7 +74,7 @@ pub enum Target<'a> {
 /// What a running operation does, as far as the rules need to know.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum State {
-    /// A record that this release can't read may describe any operation.
+    /// A record that this release can't read. It could describe any operation.
     Unreadable,
     /// A move, a restore or a failover of the target.
     Move(Stage),
@@ -90,7 +90,7 @@ pub enum State {
     RollingReboot,
     /// A member is down for a rolling reboot, or is about to go down.
     MemberReboot,
-    /// A hold by `homelabctl hold`.
+    /// A hold that `homelabctl hold` has set.
     Hold,
     /// The hold that an apply leaves after Ctrl-C.
     Interrupted,
@@ -108,7 +108,7 @@ pub enum Stage {
     Preparing,
     /// The entries are locked, and the apps stop.
     Stopping,
-    /// The volumes change their names.
+    /// The volumes are being renamed.
     Renaming,
     Starting,
     /// The apps can't start, for example because their member is offline.
@@ -122,7 +122,7 @@ pub struct Operation {
     pub state: State,
     /// A phrase such as "the restore of app db".
     pub name: String,
-    /// The run id of the person's process that works on it.
+    /// The run id of the apply or CLI process that executes it.
     pub run: Option<String>,
 }
 
@@ -130,7 +130,8 @@ pub struct Operation {
 pub enum Admission {
     Start,
     Wait(Operation),
-    /// End or continue this operation first. The agent does so only once a person's process has ended.
+    /// The caller must end or continue this operation first. The agent does so only after the apply or CLI process has
+    /// ended.
     TakeOver(Operation),
 }
 
@@ -154,7 +155,8 @@ pub fn conflicts(
         .collect()
 }
 
-/// Says whether an operation starts, waits or takes over. A wait wins, and a move comes before its rollouts.
+/// Decides whether an operation starts, waits or takes over. Waiting has priority over a takeover, and a move has
+/// priority over its rollouts.
 pub fn admit(fleet: &Fleet, kind: Kind, targets: &[Target<'_>], now: Moment) -> Admission {
     let all = conflicts(fleet, kind, targets, now).into_iter();
     match all.min_by_key(|(rule, one)| {
@@ -183,7 +185,7 @@ pub fn blocker(
     }
 }
 
-/// Like [`blocker`], with the reason for a command that refuses instead of waiting.
+/// Like [`blocker`], but returns an error message, for a command that fails instead of waiting.
 pub fn check(fleet: &Fleet, kind: Kind, targets: &[Target<'_>], now: Moment) -> Result<(), String> {
     blocker(fleet, kind, targets, now).map_or(Ok(()), |operation| Err(operation.refusal()))
 }
@@ -193,7 +195,7 @@ impl Operation {
         matches!(self.state, State::Move(_))
     }
 
-    /// Whether only a person ends the operation, so that waiting for it is useless.
+    /// Whether the operation needs a user's action to end, so that waiting for it is useless.
     pub fn needs_person(&self) -> bool {
         matches!(self.state, State::Unreadable | State::Shutdown)
     }
@@ -202,7 +204,7 @@ impl Operation {
         matches!(self.state, State::Hold | State::Interrupted)
     }
 
-    /// Says why a command doesn't begin, and what to do.
+    /// Returns the error message for a command that this operation blocks, with advice.
     pub fn refusal(&self) -> String {
         let advice = match self.state {
             State::Unreadable => {

@@ -1,4 +1,4 @@
-//! The parts of a status report. Each feature adds its own findings.
+//! The types of a status report. Each feature adds its own findings, which are problems or notes.
 
 pub mod object;
 
@@ -20,7 +20,7 @@ pub struct Finding {
     pub next_attempt: Option<Moment>,
     /// Advice for the user.
     pub help: String,
-    /// Whether the problem is only that a change is running.
+    /// Whether the only problem is that a change is still in progress.
     pub is_change: bool,
 }
 

@@ -20,10 +20,10 @@ pub const LINEAGE: &str = "user.homelab.lineage";
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Retirement {
-    /// The data of this one volume, and when it expires.
+    /// The restore point of this one volume, with its expiry.
     pub point: Point,
     pub since: Moment,
-    /// The live volume that had the newer data at that time. `None` if the user has given the data up.
+    /// The live volume that had the newer data when this one was retired. `None` if the user has discarded the data.
     pub successor: Option<Lineage>,
 }
 
@@ -38,7 +38,7 @@ pub struct Lineage {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RetiredSet {
     pub unit: Unit,
-    /// The data of all volumes. It expires with the first of them.
+    /// The restore point of all the volumes. It expires when the first of them does.
     pub point: Point,
     pub volumes: Vec<(StoredVolume, Retirement)>,
 }
@@ -54,7 +54,7 @@ impl Lineage {
 }
 
 impl Retirement {
-    /// Reads the key of a volume, whatever its name is.
+    /// Parses the retirement key of a volume, regardless of the volume's name.
     pub fn of(volume: &StoredVolume) -> Option<Self> {
         serde_json::from_str(volume.config.get(RETIREMENT)?).ok()
     }

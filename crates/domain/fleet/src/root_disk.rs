@@ -1,7 +1,8 @@
-//! Finds the workloads that may keep data on their root disk: exclusive virtual machines and system containers.
+//! Finds the workloads that may have data on their root disk: exclusive virtual machines and system containers.
 //!
-//! Each generation begins with the image, so whatever replaces such a workload must say so first. The users of OCI images
-//! and of stateless apps expect that. A kept root disk outlives its workload in a [`carrier`].
+//! Each generation starts with a fresh root disk from the image, so an operation that replaces such a workload must
+//! warn first. Users of OCI images and of stateless apps expect the loss, and get no warning. A kept root disk outlives
+//! its workload in a [`carrier`].
 
 pub mod carrier;
 pub mod kept;

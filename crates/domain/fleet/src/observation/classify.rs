@@ -30,7 +30,7 @@ pub(super) fn of_app(
         ..Observation::default()
     };
     let mut recorded = rollout_record.index_by_name();
-    // A failover has replaced these workloads. They count only once their member answers, to be deleted.
+    // A failover has replaced these workloads. Ignore them until their member answers and they can be deleted.
     recorded.retain(|name, _| !rollout_record.abandoned.contains(*name));
     for instance in seen {
         if instance
@@ -44,7 +44,8 @@ pub(super) fn of_app(
         }
         match workload(app, instance, members, &recorded) {
             InstanceOwner::Ours(mut workload) => {
-                // A freeze for a snapshot must move no address and fail no check.
+                // A workload that is frozen for a snapshot counts as running, so that no address moves and no health
+                // check fails.
                 if workload.status == Status::Other
                     && rollout_record.frozen.contains(&workload.name)
                 {

@@ -1,4 +1,5 @@
-//! Finds what somebody has changed in Incus of the settings that an app declares. The hash on a workload doesn't show that.
+//! Detects drift: declared settings of an app that somebody has changed directly in Incus. The spec hash on a workload
+//! doesn't reveal such edits.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,20 +16,21 @@ type Config = BTreeMap<String, String>;
 /// An apply appends this to the hashes of an edited workload, which makes that workload outdated.
 const MARK: &str = "-edited";
 
-/// Like [`MARK`], if the app may have written to its root disk instead of a volume.
+/// Used instead of [`MARK`] if a disk was edited, so that the app may have written to its root disk instead of a
+/// volume.
 const DISK_MARK: &str = "-edited-disk";
 
 /// What somebody has changed in one workload.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Edits {
-    /// The keys and devices.
+    /// The names of the edited config keys and devices.
     names: Vec<String>,
     has_disk: bool,
     /// Whether a workload that keeps its root disk must restart for the repair.
     needs_restart: bool,
 }
 
-/// The beginnings of the keys in `workload.config` whose values a workload gets as they are written.
+/// The prefixes of the keys in `workload.config` whose values are passed to a workload unchanged.
 const VERBATIM_KEYS: [&str; 8] = [
     "cloud-init.",
     "limits.",
@@ -104,7 +106,7 @@ fn edited_devices(spec: &AppSpec, devices: &Devices) -> Vec<(String, bool)> {
         let device = devices.get(name);
         device.is_none_or(|device| text(device, "path") != *path)
     });
-    // A rollout changes the settings of network cards and of the root disk.
+    // Don't compare network cards and the root disk, because a rollout changes their settings itself.
     let is_verbatim =
         |device: &Device| text(device, "type") != "nic" && text(device, "path") != "/";
     let declared = spec.workload.devices.iter().filter(|(name, declared)| {
@@ -122,8 +124,8 @@ fn edited_devices(spec: &AppSpec, devices: &Devices) -> Vec<(String, bool)> {
         .collect()
 }
 
-/// Returns the workloads whose root disk must outlive their replacement: adopted instances, and those that have run
-/// without one of their volumes. `specs` are those from which the app may have workloads.
+/// Returns the workloads whose root disk must be kept when they are replaced: adopted instances, and those that have
+/// run without one of their volumes. `specs` are the specs from which the app's workloads may have been created.
 pub fn to_rescue(specs: &[&AppSpec], observation: &Observation) -> BTreeSet<String> {
     let lacks_disk = |workload: &Workload, spec: &AppSpec| {
         let devices = observation.devices.get(&workload.name);
@@ -143,7 +145,7 @@ pub fn to_rescue(specs: &[&AppSpec], observation: &Observation) -> BTreeSet<Stri
 }
 
 impl Observation {
-    /// Returns what the rollout of the next apply sees.
+    /// Marks the hashes of edited workloads as outdated, which is how the rollout of the next apply sees them.
     #[must_use]
     pub fn with_edits_marked(mut self) -> Self {
         for workload in &mut self.workloads {

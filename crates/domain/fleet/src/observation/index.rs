@@ -107,8 +107,8 @@ pub fn of_app(
     Index::new(seen).of_app(app, seen, members, rollout_record)
 }
 
-/// Returns the unit that an instance counts for. A user's own instance counts as an app. Our temporary ones, such as
-/// restic's, count for none.
+/// Returns the app or stack that an instance counts as for placement. A user's own instance counts as an app. Our
+/// temporary instances, such as restic's, don't count.
 fn unit(instance: &ListedInstance) -> Option<Unit> {
     let config = instance.config.as_ref()?;
     let is_ours = || config.keys().any(|key| key.starts_with(KEY_PREFIX));

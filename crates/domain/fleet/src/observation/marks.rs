@@ -1,4 +1,5 @@
-//! The keys, devices and hooks by which an observation recognises what other features have set on a workload.
+//! Names the config keys, devices and hooks that other features set on a workload, so that an observation can recognise
+//! them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,13 +13,14 @@ pub const ANNOUNCED: &str = "user.homelab-ops.addresses";
 /// The config key that marks a workload whose autostart the agent has taken over.
 pub const AUTOSTART_KEY: &str = "user.homelab-ops.autostart";
 
-/// The config key with the IPv4 address of the card on the LAN. The health checks keep an address from DHCP current.
+/// The config key with the IPv4 address of the LAN card. If the address comes from DHCP, the health checks keep the key
+/// up to date.
 pub const LAN_ADDRESS: &str = "user.homelab-ops.lan-address";
 
-/// The name of the proxy device.
+/// The name of the temporary proxy device for health checks.
 pub const CHECK_DEVICE: &str = "homelab-check";
 
-/// Returns the MAC addresses that an instance's hook guards; `None` if it has no hook.
+/// Returns the MAC addresses that an instance's network lease hook guards; `None` if it has no such hook.
 pub fn guarded(config: &BTreeMap<String, String>) -> Option<BTreeSet<Mac>> {
     let mut lines = config.get(raw_lxc::KEY)?.lines();
     let macs = lines.find_map(|line| Mark::LEASE.words(line))?;

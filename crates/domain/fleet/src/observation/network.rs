@@ -239,7 +239,8 @@ pub struct ServiceState {
     pub neighbours: Vec<(Option<String>, Link)>,
     /// The current address of each running workload.
     pub leases: BTreeMap<String, Ipv4Addr>,
-    /// Whether a workload is unhealthy without an address, because a forward or a name in its stack leads there.
+    /// Whether a workload without an address counts as unhealthy, because a forward or a host name in its stack points
+    /// to it.
     pub needs_lease: bool,
     /// Whether a workload has just started and has no address yet.
     pub awaits_lease: bool,

@@ -39,7 +39,8 @@ pub struct Nics {
     pub private_addresses: BTreeMap<String, Ipv4Addr>,
     /// Set if the instance uses the network of another one.
     pub attachment: Option<Attachment>,
-    /// Whether each start of the instance loads the rule with which neighbours reach each other's services.
+    /// Whether each start of the instance loads the hairpin rule, which lets instances on one bridge reach each other's
+    /// services.
     pub loads_hairpin: bool,
 }
 
@@ -145,7 +146,8 @@ impl Nics {
             .any(|link| bridge_name::is_isolated(&link.network))
     }
 
-    /// Whether Incus makes the connections of health checks, because no route or firewall is sure to let us in.
+    /// Whether health checks must connect through Incus, because a direct connection may have no route or be blocked by
+    /// a firewall.
     pub fn is_checked_from_inside(&self) -> bool {
         self.is_isolated() || self.has_lan || self.attachment.is_some()
     }

@@ -1,5 +1,6 @@
-//! The table of operations. No match has a wildcard, so a new [`Kind`] or [`State`] doesn't compile without its rules.
-//! `make docs` copies the table into the manual.
+//! The table that decides whether a new operation starts, waits for a running one, or takes it over. No match has a
+//! wildcard, so a new [`Kind`] or [`State`] doesn't compile without its rules. `make docs` copies the table into the
+//! manual.
 #![deny(
     clippy::wildcard_enum_match_arm,
     clippy::match_wildcard_for_single_variants
@@ -22,7 +23,7 @@ pub fn rule(kind: Kind, state: State) -> Rule {
         // The members may go down at any moment.
         State::Shutdown => Wait,
         State::Unreadable => match kind {
-            // A removal reads no record of a unit.
+            // Removing a member doesn't read the record of any app or stack.
             Removal => Start,
             Apply
             | Destroy
@@ -70,7 +71,7 @@ pub fn rule(kind: Kind, state: State) -> Rule {
         },
         State::Move(Stage::Stopping) => match kind {
             Apply | Move | Resume | Restore => TakeOver,
-            // A sync runs an apply. A removal refuses a member that has volumes.
+            // A sync runs an apply, which has its own rule. A removal refuses a member that has volumes anyway.
             Sync | RescueOldData | Removal => Start,
             Destroy
             | Repair
@@ -93,7 +94,7 @@ pub fn rule(kind: Kind, state: State) -> Rule {
         State::Move(Stage::Renaming) => match kind {
             Apply | Move | Resume | Restore => TakeOver,
             Sync | Removal => Start,
-            // Only some volumes may have their live name.
+            // Some volumes may not have their live name at this point.
             Destroy
             | Repair
             | Spread
@@ -155,10 +156,10 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             | ScheduledJob => Wait,
         },
         State::Move(Stage::CleaningUp) => match kind {
-            // The next clean-up also deletes what this one has left.
+            // The new operation's clean-up also deletes what this one has left.
             Move | Resume | Restore | Failover => TakeOver,
             Spread | Update | RollingReboot | ScheduledReboot | MemberReboot => Wait,
-            // A clean-up can wait for an offline member for days.
+            // These don't wait, because an offline member can block a clean-up for days.
             Apply
             | Destroy
             | Sync
@@ -214,17 +215,18 @@ pub fn rule(kind: Kind, state: State) -> Rule {
         },
         State::Update => match kind {
             Apply | Destroy | Sync | Restore | Failover => TakeOver,
-            // The apps of a stack share their data, so they take turns.
+            // The apps of a stack share their data, so they change one at a time.
             Update | Stop | Kind::Start | Restart => Wait,
-            // The rollout of an update counts separately.
+            // The update's rollout is a separate operation, with its own rules.
             Repair | Spread | Move | Resume | RescueOldData | Copy | Backup | RestoreTest
             | RollingReboot | ScheduledReboot | MemberReboot | Removal | FileCopy | Job
             | ScheduledJob => Start,
         },
         State::Copy => match kind {
-            // The agent cancels the round, or repeats one that was interrupted.
+            // The agent cancels the copy round, or retries one that was interrupted.
             Move | Restore | Failover | Copy => TakeOver,
-            // An interrupted round harms no earlier copy, and rounds may follow each other without a gap.
+            // Interrupting a round harms no earlier copy. Waiting might never end, because rounds may follow each other
+            // without a gap.
             Apply
             | Destroy
             | Sync
@@ -247,7 +249,7 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             | ScheduledJob => Start,
         },
         State::Backup => match kind {
-            // The agent repeats a backup that was interrupted.
+            // The agent retries a backup that was interrupted.
             Backup => TakeOver,
             // A reboot would end the upload, and leave a lock in the repository.
             ScheduledReboot | MemberReboot => Wait,
@@ -303,7 +305,7 @@ pub fn rule(kind: Kind, state: State) -> Rule {
         },
         State::RollingReboot => match kind {
             RollingReboot | ScheduledReboot | ScheduledJob => Wait,
-            // The round waits for the others before it takes its next member down.
+            // The rolling reboot itself waits for other operations before it takes its next member down.
             Apply
             | Destroy
             | Sync
@@ -344,12 +346,13 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             | ScheduledJob => Wait,
             // These bring apps back. The agent changes nothing on the rebooting member.
             Repair | Resume | Failover | RescueOldData | FileCopy => Start,
-            // A destroy can be repeated, and a sync runs an apply. `State::RollingReboot` decides about further reboots.
+            // A destroy can be retried, and a sync runs an apply, which has its own rule. `State::RollingReboot`
+            // decides about further reboots.
             Destroy | Sync | RollingReboot | ScheduledReboot | MemberReboot => Start,
         },
         State::Hold => match kind {
             Sync | Repair | Spread | Update | Failover | ScheduledReboot | ScheduledJob => Wait,
-            // A hold stops neither a person nor the protection of data.
+            // A hold blocks neither a user's commands nor data protection.
             Apply
             | Destroy
             | Move

@@ -138,7 +138,7 @@ impl Collector<'_> {
         }
         let run = match record.progress() {
             Progress::Gone | Progress::Done | Progress::Failed(_) => return,
-            // That revision is a part of the move.
+            // This revision belongs to a move, so it is not a separate rollout.
             _ if record.is_locked() || self.fleet.switching_move(app).is_some() => return,
             Progress::WithApply(run) => Some(run),
             Progress::WithAgent | Progress::Unknown => None,
@@ -154,7 +154,8 @@ impl Collector<'_> {
     fn add_jobs(&mut self, is_wanted: impl Fn(Option<&Unit>) -> bool) {
         let fleet = self.fleet;
         for (job, run) in fleet.current_runs() {
-            // Without an agent, no process ends the run of a command that was killed.
+            // Without an agent, nothing ends the run of a command that was killed, so the run counts only until its
+            // timeout.
             let is_attended =
                 || fleet.agent().is_some() || self.now.since(run.began_at) < run.timeout();
             if is_wanted(run.unit.as_ref()) && is_attended() {

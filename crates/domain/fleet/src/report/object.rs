@@ -1,4 +1,4 @@
-//! The object of a finding. It stays the same while the words of the finding change.
+//! Identifies what a finding in a status report is about. This identity is stable while the finding's text changes.
 
 use core::fmt;
 
@@ -21,7 +21,7 @@ pub enum Object {
     /// The copies, backups or failovers of an app or a stack.
     Data(Unit, Activity),
     RestoreTest(Unit),
-    /// The firewall of isolated stacks on one machine. With such a note, nothing counts as "as declared".
+    /// The firewall of isolated stacks on one machine. While such a note exists, the summary doesn't say "as declared".
     Isolation(String),
     PrivateNetwork(String),
     /// A storage pool on one machine.
@@ -37,9 +37,9 @@ pub enum Object {
     /// A commit that a sync has not applied.
     Commit(String),
     Device(String),
-    /// Space or memory that is running out. Such a note gets a notification, as a problem does.
+    /// Disk space or memory that is running out. Such a note triggers a notification, as a problem does.
     Resource(String),
-    /// A certificate that expires soon, by the start of its fingerprint. Such a note gets a notification too.
+    /// A certificate that expires soon, by the prefix of its fingerprint. Such a note triggers a notification too.
     Certificate(String),
 }
 

@@ -20,16 +20,17 @@ use crate::unit::Unit;
 use crate::volume_config::Config;
 use crate::volume_copy::{DATA_OF, ORIGIN, ROLE, Role};
 
-/// The end of the name of each volume that is a root disk.
+/// The suffix of each volume name that stands for a root disk.
 pub const SUFFIX: &str = "-root_disk";
 
-/// The only file of a root disk in a backup.
+/// The name of the single file in which a backup stores a root disk.
 pub const ARCHIVE: &str = "instance.tar.gz";
 
 /// The key with the name of the live volume. It marks the storage volume of an instance as ours.
 pub const LIVE_NAME: &str = "user.homelab.disk";
 
-/// The key with the instance for which the other keys were written. A copy inherits all keys, but has another name.
+/// The key that names the instance for which the other keys were written. It identifies a copy, which inherits all keys
+/// but has another name.
 pub const INSTANCE: &str = "user.homelab.instance";
 
 const ROLES: [Role; 7] = [
@@ -65,7 +66,7 @@ pub fn of_copy(volume: &str) -> Option<String> {
     Some(format!("homelab-{}", name.replace('.', "-")))
 }
 
-/// Like [`of_copy`], but returns none of the `taken` names. Two members can have volumes of one name, but no instances.
+/// Like [`of_copy`], but avoids the `taken` names. Volumes on two members can have the same name, but instances can't.
 pub fn of_renamed_copy(volume: &str, taken: &[&str]) -> Option<String> {
     let first = of_copy(volume)?;
     let numbered = (2..).map(|number: usize| format!("{first}-{number}"));
@@ -96,8 +97,8 @@ pub fn is_own_key(key: &str) -> bool {
     key.starts_with("user.homelab")
 }
 
-/// Returns the name and the config of the volume that the disk of `instance` counts as. `stored` is the config of its
-/// storage volume. Returns `None` for the disk of another instance, such as a user's copy of a workload.
+/// Returns the name and the config of the volume that represents the root disk of `instance`. `stored` is the config of
+/// its storage volume. Returns `None` if the instance isn't ours, such as a user's copy of a workload.
 pub fn as_volume(instance: &str, stored: &Config) -> Option<(String, Config)> {
     let live_name = stored.get(LIVE_NAME)?;
     let has_own_keys = stored.get(INSTANCE).is_some_and(|name| name == instance);
@@ -112,7 +113,8 @@ pub fn as_volume(instance: &str, stored: &Config) -> Option<(String, Config)> {
     Some((name, config))
 }
 
-/// Incus gives a copy the keys of its source, and the process that corrects them may be killed first.
+/// Derives the keys of a copy from those it has inherited. Incus gives a copy the keys of its source, and our process
+/// may be killed before it corrects them.
 fn keys_of_new_copy(role: Role, live_name: &str, inherited: &Config) -> Option<Config> {
     let value = |key: &str| inherited.get(key).cloned();
     let unit = value(stack::KEY)

@@ -1,5 +1,6 @@
-//! Decides which OpenTofu configuration may write or delete a member's entry (its stored spec in the fleet project). An
-//! entry doesn't determine whether a member exists: only the cluster's member list does.
+//! Decides which OpenTofu configuration may write or delete a member's entry. The entry is the member's spec, stored as
+//! numbered revisions in the fleet project, the Incus project that holds our records. A tombstone is the last revision
+//! of a deleted entry. Only the cluster's member list determines whether a member exists; the entry does not.
 
 use domain_fleet::store::entry::{Entry, Executor, ResumeInfo};
 use domain_fleet::store::member::{MemberDocument, MemberEntry, is_behind};
@@ -72,8 +73,8 @@ pub fn claim(
     }
 }
 
-/// Returns the revision that leaves the join of an unlisted member to the agent, or `None` if another configuration
-/// owns the entry. It counts as created at once, because the apply returns.
+/// Returns the revision that asks the agent to join a machine that the cluster doesn't list yet, or `None` if another
+/// configuration owns the entry. The entry is marked as created at once, because the apply doesn't wait for the join.
 pub fn claim_pending(
     highest: Option<&MemberEntry>,
     declared: &MemberDocument,
@@ -126,7 +127,7 @@ pub fn removal_action(
     }
 }
 
-/// Returns the tombstone of a member that has no entry, because it was only imported.
+/// Returns the tombstone for a member that was imported and therefore has no entry.
 pub fn first_tombstone(declared: MemberDocument, owner: Option<&str>, now: Moment) -> MemberEntry {
     Entry {
         revision: 1,

@@ -1,4 +1,5 @@
-//! Chooses the next step that bootstraps, joins or repairs one member, from its spec, an observation and its history.
+//! Chooses the next step that bootstraps, joins or repairs one cluster member. The inputs are the member's spec, an
+//! observation of the machine and the cluster, and the history of earlier attempts.
 
 use domain_fleet::member::{Address, MemberSpec, Role};
 
@@ -32,7 +33,8 @@ pub fn decide(spec: &MemberSpec, observation: &Observation, history: &History) -
     };
     match cluster.member(&spec.name) {
         Some(member) => decide_listed(spec, cluster, member, candidate),
-        // The role says only who creates the cluster. A machine that replaces the first one joins like any other.
+        // The role only determines which machine creates the cluster. A replacement for the bootstrap machine joins
+        // like any other machine.
         None => join::decide(spec, cluster, candidate, history),
     }
 }
@@ -55,7 +57,8 @@ fn decide_without_cluster(spec: &MemberSpec, candidate: &Candidate, history: &Hi
     }
 }
 
-/// Sets `cluster.https_address` first, because Incus refuses to create a cluster on a wildcard address.
+/// Returns the next step that creates the cluster. Sets `cluster.https_address` first, because Incus refuses to create
+/// a cluster on a wildcard address.
 fn bootstrap(spec: &MemberSpec, server: &Server) -> Decision {
     let address = spec.address.clone();
     if server.cluster_address.as_ref() != Some(&address.to_string()) {
@@ -99,7 +102,7 @@ fn decide_listed(
     if member.server.is_none() {
         return Decision::Wait(Waiting::Unanswered { member: name() });
     }
-    // Let the first member's seed create the storage pool. If we created the pool first, the seed would fail for good.
+    // Let the first member's seed create the storage pool. If we created it first, the seed would fail permanently.
     if cluster.is_initializing() {
         return Decision::Wait(Waiting::Initializing);
     }
@@ -112,7 +115,7 @@ fn decide_listed(
     }
 }
 
-/// Whether the cluster lists the member, and nothing suggests that it is another machine than the declared one.
+/// Whether the cluster lists the member, and nothing suggests that the listed member differs from the declared machine.
 pub fn is_listed_as_declared(spec: &MemberSpec, observation: &Observation) -> bool {
     observation.cluster.as_ref().is_some_and(|cluster| {
         cluster.member(&spec.name).is_some_and(|member| {

@@ -1,5 +1,5 @@
-//! Validates the configuration of a `homelab_cluster_member` and turns it into a [`MemberSpec`]. Unknown values are
-//! skipped, because the checks run again once they are known.
+//! Validates the configuration of a `homelab_cluster_member` and turns it into a [`MemberSpec`]. Skips values that
+//! OpenTofu doesn't know yet, because the checks run again once they are known.
 
 use core::time::Duration;
 use std::collections::BTreeMap;

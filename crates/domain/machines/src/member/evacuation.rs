@@ -1,4 +1,5 @@
-//! Decides the steps of `homelabctl evacuate`. They are those of a member that declares nothing but its `state`.
+//! Decides the steps of `homelabctl evacuate`. The command uses the same steps as an apply of a member that declares
+//! only its `state`.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +13,7 @@ use super::step::Step;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Next {
-    /// Execute the step for this declaration, then observe again.
+    /// Execute the step with this spec, then observe again.
     Do(Box<MemberSpec>, Step),
     /// Incus is evacuating or restoring the member.
     Wait,
@@ -20,7 +21,7 @@ pub enum Next {
     Done,
 }
 
-/// Chooses the next step that gives the member `name` this `state`, or returns all reasons against it.
+/// Chooses the next step that brings the member `name` to `state`. Fails with one message for each failed precondition.
 pub fn next(
     name: &str,
     state: State,
@@ -73,7 +74,8 @@ fn find<'a>(name: &str, cluster: Option<&'a Cluster>) -> Result<&'a Member, Stri
     })
 }
 
-/// The next apply would undo a state that contradicts the declaration, even in the middle of a maintenance.
+/// Fails if `state` contradicts the member's declared `state`. The next apply would undo the change, even in the middle
+/// of maintenance.
 fn check_declaration(name: &str, state: State, fleet: &Fleet) -> Result<(), String> {
     let entry = fleet.members.get(name);
     let Some(entry) = entry.filter(|entry| entry.deleted.is_none()) else {
@@ -94,7 +96,8 @@ fn check_declaration(name: &str, state: State, fleet: &Fleet) -> Result<(), Stri
     }
 }
 
-/// At the end of an evacuation, Incus starts the instances again, also one that a failover has replaced.
+/// Fails if the member still has workloads that a failover has replaced. When Incus restores an evacuated member, it
+/// starts the instances again, including the replaced ones.
 fn check_old_workloads(name: &str, fleet: &Fleet) -> Result<(), String> {
     let mut records = fleet.data.iter();
     match records.find(|(_, (_, record))| record.stale.iter().any(|stale| stale.member == name)) {

@@ -11,7 +11,7 @@ pub struct History {
     pub last_failed_fingerprint: Option<String>,
     /// The error message of the last failed join.
     pub last_failure: String,
-    /// The error with which the cluster refused the machine's version in this pass. The next pass tries to join again.
+    /// The error with which the cluster refused the machine's version in this iteration. The next one retries the join.
     pub version_error: Option<String>,
     /// How long the machine has been missing from the member list and unable to read its database.
     pub unlisted_for: Duration,
@@ -36,8 +36,8 @@ pub const MAX_FAILED_JOINS: u32 = 3;
 /// or a removal, this state lasts a few seconds. It lasts forever if the machine never learned of its removal.
 pub(super) const SETTLE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How long a reachable machine may distrust the provider. A seed adds the provider's certificate seconds after Incus
-/// starts to listen. After this timeout, only the user can add the certificate.
+/// How long to wait for a reachable machine to trust the provider. A seed adds the provider's certificate seconds after
+/// Incus starts to listen. After this timeout, the user has to add the certificate.
 pub(super) const TRUST_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The longest time for which the removal of the database leader waits for the removals of other members.

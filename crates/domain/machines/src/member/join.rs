@@ -91,7 +91,8 @@ fn check_preconditions(
     if !holds.is_empty() {
         return Some(Decision::Refuse(Refusal::NotEmpty { holds }));
     }
-    // Wait until IncusOS has created the first member's storage pool. That fails once a second member has joined.
+    // Wait until IncusOS has created the first member's storage pool. IncusOS can't do so once a second member has
+    // joined.
     if cluster.is_initializing() {
         return Some(Decision::Wait(Waiting::Cluster));
     }

@@ -1,4 +1,5 @@
-//! Validates the attribute `os` of a member. Its time, proxy and update settings follow the rules of a seed.
+//! Validates a member's attribute `os`, which holds IncusOS settings. The time, proxy and update settings have the same
+//! rules as in a seed, the files that IncusOS reads at first boot.
 
 use std::collections::BTreeMap;
 
@@ -103,7 +104,7 @@ fn text(given: &Given<String>) -> Option<Option<Value>> {
 }
 
 impl DeclaredSyslog {
-    /// IncusOS writes these values into a configuration file without checking them.
+    /// Validates the syslog settings, because IncusOS writes them into a configuration file without checking them.
     fn check(&self) -> Vec<Issue> {
         let mut issues = Vec::new();
         let mut check = |name: &'static str,

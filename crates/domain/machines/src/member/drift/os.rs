@@ -6,7 +6,7 @@ use crate::member::drift::Difference;
 use crate::member::observation::Member;
 use crate::member::step::Step;
 
-/// Adds a difference for each of these settings that `member` lacks.
+/// Adds a difference for each setting in `declared` that has another value on `member`.
 pub(crate) fn differences(declared: &OsSettings, member: &Member, gaps: &mut Vec<Difference>) {
     let Some(server) = member.server.as_ref().filter(|_| !declared.is_empty()) else {
         return;
@@ -18,7 +18,7 @@ pub(crate) fn differences(declared: &OsSettings, member: &Member, gaps: &mut Vec
             repair: None,
         });
     }
-    // A refresh doesn't know the password, because it is write-only.
+    // The proxy password is a write-only attribute, so a refresh doesn't know it and must compare without it.
     let shown = declared.clone().without_password();
     let actual = if shown == *declared {
         server.os.clone().without_password()

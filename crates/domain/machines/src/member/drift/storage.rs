@@ -1,4 +1,5 @@
-//! Compares a member's storage pool and daemon volumes (backups, images, logs) with its spec.
+//! Compares a member's storage pool and daemon volumes with its spec. The daemon volumes are the custom volumes in
+//! which Incus keeps its backups, images and logs.
 
 use std::collections::BTreeMap;
 
@@ -50,7 +51,7 @@ pub(super) fn pool(
         return lack(words, None);
     }
     let is_noted = pool.members.contains(&member.name);
-    // Incus changes a pool only while all members answer.
+    // Incus can change a pool only while all members are reachable.
     let is_complete = cluster
         .members
         .iter()

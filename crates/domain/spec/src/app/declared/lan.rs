@@ -1,4 +1,4 @@
-//! Validates the values in `lan`.
+//! Validates the values in `lan`, which gives an app its own network interface on the LAN.
 
 use core::str::FromStr;
 use std::net::{IpAddr, Ipv4Addr};
@@ -36,7 +36,7 @@ pub struct DeclaredLanNetwork {
     pub dns: Given<Vec<Given<String>>>,
 }
 
-/// The guest of a virtual machine sets up its card itself, so it needs no gateway.
+/// Reads `lan`. A virtual machine needs no `gateway`, because its guest configures the network interface itself.
 pub(super) fn read(given: &DeclaredLan, is_vm: bool, issues: &mut Vec<Issue>) -> Option<Lan> {
     let network = given.network.optional(Some)?.cloned().unwrap_or_default();
     let mut reader = Reader(issues);
@@ -100,7 +100,7 @@ pub(super) fn with_check_address(health: Health, networking: Option<&Networking>
     }
 }
 
-/// Its methods return `None` for an unknown or an invalid value.
+/// Parses the attributes of `lan` and collects their issues. Its methods return `None` for an unknown or invalid value.
 struct Reader<'a>(&'a mut Vec<Issue>);
 
 impl Reader<'_> {
@@ -125,7 +125,7 @@ impl Reader<'_> {
         })
     }
 
-    /// Skips nulls and repetitions.
+    /// Parses a list of at most `limit` entries. Skips nulls and duplicates.
     fn list<T: PartialEq>(
         &mut self,
         name: &'static str,

@@ -57,7 +57,8 @@ pub fn read(declared: &Declared, issues: &mut Vec<Issue>) -> Option<BTreeMap<Str
     })
 }
 
-/// Returns the setting for a source in the notation of `mount`, of Windows or of a URL. Leaves out a login.
+/// Returns the `nfs` or `smb` attribute to suggest if `source` names a network share, written as for `mount`, as a
+/// Windows path or as a URL. Any login in `source` is left out.
 fn as_share(source: &str) -> Option<String> {
     let source = match source.strip_prefix("\\\\") {
         Some(rest) => format!("//{}", rest.replace('\\', "/")),

@@ -1,4 +1,6 @@
-//! Validates `private_networks`, `private_aliases` and `network_of`, and which apps may have them or `lan`.
+//! Validates `private_networks`, `private_aliases` and `network_of`, and checks which apps may have them or `lan`. A
+//! private network spans all members, and apps on it reach each other by name. `network_of` makes an app use the
+//! network of another app.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,7 +20,7 @@ use crate::value::input::without_nulls;
 use crate::value::issue::{Issue, attribute, element, item};
 use crate::value::name;
 
-/// Each network costs a card, and time at each start.
+/// The limit for `private_networks`. Each network adds a network interface and slows down every start of the workload.
 const MAX_NETWORKS: usize = 32;
 
 type GivenList = Given<Vec<Given<String>>>;
@@ -33,7 +35,7 @@ pub struct DeclaredNetworking {
 }
 
 impl Declared {
-    /// Returns `None` while one of its values is unknown.
+    /// Returns the app's name, stack and network settings as a `Peer`, or `None` while one of them is unknown.
     pub fn peer(&self) -> Option<Peer> {
         Some(Peer {
             name: self.name.known()?.clone(),
@@ -138,7 +140,7 @@ fn read_aliases(
         .collect()
 }
 
-/// Refuses the attributes that don't fit the rest of the app.
+/// Refuses `private_networks`, `lan` and `network_of` where they conflict with the app's other attributes.
 pub(super) fn check(
     declared: &Declared,
     r#type: Option<AppType>,

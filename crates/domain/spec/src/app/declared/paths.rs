@@ -48,7 +48,8 @@ pub fn check(declared: &Declared, issues: &mut Vec<Issue>) {
     check_device_names(declared, issues);
 }
 
-/// Refuses what a share would hide. LXC mounts shares after the disks of Incus, and before `files`.
+/// Refuses a volume, mount, tmpfs or disk inside the path of an NFS or SMB share, because the share would hide it. LXC
+/// mounts shares after the disks of Incus, and before `files`.
 fn check_shares(declared: &Declared, issues: &mut Vec<Issue>) {
     let shares = entries(&declared.mounts).filter_map(|(name, mount)| {
         let mount = mount.filter(|mount| !mount.source.is_set())?;

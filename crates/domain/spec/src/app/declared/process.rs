@@ -18,7 +18,8 @@ use crate::value::issue::{Issue, Step};
 /// The longest host name that Linux accepts.
 const MAX_HOSTNAME_LENGTH: usize = 64;
 
-/// Reads the process, and refuses what Incus can't run.
+/// Reads the process settings, and refuses arguments that Incus can't pass and settings that `workload.config` also
+/// sets.
 pub(super) fn read_for_incus(
     workload: &DeclaredWorkload,
     issues: &mut Vec<Issue>,

@@ -1,4 +1,4 @@
-//! Checks that an app can have the protection that it declares.
+//! Checks that an app can have the data protection that it declares: snapshots, copies to a standby member and backups.
 
 use super::Declared;
 use crate::app::Replicas;

@@ -1,4 +1,4 @@
-//! Validates `files.*.reload`.
+//! Validates `files.*.reload`: the signal or command that makes a running app read a changed file again.
 
 use serde::Deserialize;
 
@@ -18,7 +18,8 @@ pub struct DeclaredReload {
 }
 
 impl Declared {
-    /// Reports each reload command that is a whole command line in one string. An app with one works until its first reload.
+    /// Reports each reload command that is a whole command line in one string. Such an app runs, but its first reload
+    /// fails.
     pub fn unsplit_commands(&self) -> Vec<Issue> {
         let files = self.files.known().into_iter().flatten();
         let unsplit = files.filter_map(|(path, file)| {

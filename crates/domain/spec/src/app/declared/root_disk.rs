@@ -1,4 +1,4 @@
-//! Validates `root_disk`.
+//! Validates `root_disk`, with which an app keeps its root disk instead of getting a new one from the image.
 
 use serde::Deserialize;
 

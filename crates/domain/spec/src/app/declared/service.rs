@@ -1,4 +1,5 @@
-//! Validates `service`. Preflight finds the problems that depend on the cluster.
+//! Validates `service`, the ports of an app that stay the same through rollouts. The preflight before a rollout finds
+//! the problems that depend on the cluster.
 
 use std::net::Ipv4Addr;
 

@@ -1,4 +1,5 @@
-//! Validates `nfs`, `smb` and `owner` of a mount.
+//! Validates the attributes `nfs`, `smb` and `owner` of a mount. They describe a share: a folder on an NFS or SMB
+//! server.
 
 mod fields;
 
@@ -15,7 +16,7 @@ use crate::value::issue::Issue;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct DeclaredShare {
     pub server: Given<String>,
-    /// The attribute `export` or `share`.
+    /// The attribute `export` for NFS, or `share` for SMB.
     #[serde(rename = "export", alias = "share")]
     pub folder: Given<String>,
     pub version: Given<String>,

@@ -1,5 +1,6 @@
-//! Validates `stack`, `aliases` and the volumes with `from_stack`.
-//! Later checks compare the app with its stack and with the stack's other apps.
+//! Validates `stack`, `aliases` and the volumes with `from_stack`. A stack is a group of apps that run on one member,
+//! reach each other by name and can share volumes. Later checks compare the app with its stack and with the stack's
+//! other apps.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -155,7 +156,7 @@ fn check_volume(
     };
     if !declared.stack.is_set() {
         let noun = declared.noun;
-        // A job has no volumes of its own.
+        // A job has no volumes of its own, so the advice for a job is to remove the whole volume.
         let part = if noun == Noun::Job {
             "the volume"
         } else {

@@ -1,4 +1,5 @@
-//! Validates `image.track` and `image.min_age`.
+//! Validates `image.track` and `image.min_age`, which control whether and when an app gets newer images of its tag or
+//! alias.
 
 use super::image::at;
 use super::{Declared, DeclaredImage};
@@ -9,7 +10,7 @@ use crate::value::duration;
 use crate::value::given::Given;
 use crate::value::issue::Issue;
 
-/// Adds both attributes to `image`.
+/// Returns `image` with the values of `track` and `min_age` filled in.
 pub(super) fn read(
     declared: &Declared,
     r#type: Option<AppType>,
@@ -60,7 +61,8 @@ fn read_track(given: &Given<String>, issues: &mut Vec<Issue>) -> Option<Track> {
     Some(track?.unwrap_or_default())
 }
 
-/// Refuses a fingerprint or a digest, which never changes.
+/// Refuses to track an image that is named by a fingerprint, a digest or a checksum, because such an image never
+/// changes.
 fn check_can_move(given: &DeclaredImage, image: Option<&Image>) -> Option<Issue> {
     let has_digest = |name: &str| {
         OciName::parse(name).is_some_and(|name| matches!(name.version, Version::Digest(_)))
@@ -92,7 +94,8 @@ fn check_can_move(given: &DeclaredImage, image: Option<&Image>) -> Option<Issue>
     ))
 }
 
-/// The apply checks an app in a stack, because only the fleet project knows the stack.
+/// Refuses `track = "auto"` for the agent, and for an app with volumes that takes no snapshot before an upgrade. An app
+/// in a stack is checked during the apply instead, because the stack's settings must be read from the fleet project.
 fn check_auto(declared: &Declared, r#type: Option<AppType>) -> Option<Issue> {
     if r#type == Some(AppType::Agent) {
         let detail = "The agent's version must match the provider's. Remove `track`, and upgrade the provider instead.";

@@ -190,7 +190,8 @@ fn read_destination(
     })
 }
 
-/// Reads `primary`, and checks that only an agent app has its settings, and that their secrets have versions.
+/// Reads `primary`. Also checks that only an agent app sets the agent's attributes, and that each write-only one has a
+/// version.
 pub(super) fn read_primary(
     declared: &Declared,
     r#type: Option<AppType>,

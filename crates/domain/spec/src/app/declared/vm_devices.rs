@@ -1,4 +1,5 @@
-//! Refuses the devices that Incus would refuse on a virtual machine, before a rollout stops the old one.
+//! Refuses the devices that Incus would refuse on a virtual machine, so that the error comes before a rollout stops the
+//! old virtual machine.
 
 use super::{Declared, GivenMap};
 use crate::app::device::{device_path, is_true};
@@ -38,7 +39,7 @@ pub(super) fn check(declared: &Declared, issues: &mut Vec<Issue>) {
     }
 }
 
-/// Returns the setting that Incus refuses, and why. An unknown value is no reason.
+/// Returns the setting that Incus refuses, and why. An unknown value never causes a refusal.
 fn refusal(device: &GivenMap, migrates: bool) -> Option<(&'static str, &'static str)> {
     let text = |key: &str| match device.get(key) {
         None | Some(Given::Absent) => Some(""),

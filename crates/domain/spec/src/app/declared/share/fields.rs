@@ -9,7 +9,8 @@ use crate::app::share::{Login, MAX_VALUE, Protocol, Share};
 use crate::value::issue::{Issue, Step};
 
 impl DeclaredShare {
-    /// Returns the share at `path`, without an owner. The caller checks that its password exists.
+    /// Validates the share, and reports issues under the attribute path `path`. The result has no owner. The caller
+    /// must check that the password's secret exists.
     pub(crate) fn read(
         &self,
         protocol: Protocol,
@@ -117,7 +118,8 @@ impl Fields<'_> {
         }))
     }
 
-    /// Reads a user name or a domain. SMB allows none of the characters that would end an option of `mount`.
+    /// Reads a user name or a domain. Refuses the characters that would end an option of `mount`, which SMB doesn't
+    /// allow anyway.
     fn account(&mut self, attribute: &'static str, text: &str) -> Option<String> {
         let is_odd = |letter: char| letter.is_control() || ",\"\\/".contains(letter);
         if (1..=MAX_VALUE).contains(&text.len()) && !text.contains(is_odd) {

@@ -23,26 +23,26 @@ use crate::observe::facts;
 use crate::snapshot::read_basic;
 use apps::Apps;
 
-/// The time for one check on all members. The first start downloads the image.
+/// The timeout for one check on all members. It includes the image download at the first start.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 
-/// A request to a member that is off hangs until Incus lists the member as offline.
+/// The timeout for a request to a member. If the member is off, the request would hang until Incus lists it as offline.
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// A self-test that has only read the cluster so far.
+/// A self-test. Creating one only reads the cluster.
 pub struct SelfTest {
     pub results: Results,
     pub facts: Facts,
-    /// What each member says about its software, in the order of `results.members`.
+    /// The server environment that each member reports, in the order of `results.members`.
     pub environments: Vec<Option<Environment>>,
-    /// Whether the project of an earlier run exists.
+    /// Whether an earlier run has left its project behind.
     pub is_left_over: bool,
     specs: Specs,
     cluster: Cluster,
 }
 
 impl SelfTest {
-    /// `user` has the projects of the user's apps.
+    /// Prepares a self-test. `user` is the cluster as configured for the user's own apps.
     pub async fn read(user: &Cluster, image: String, first_port: u16) -> Result<Self, Error> {
         user.server().await?;
         let facts = Facts::clone(&*facts::read(user).await?);

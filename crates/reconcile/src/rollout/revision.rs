@@ -24,7 +24,7 @@ pub struct App {
     pub observation: Observation,
     /// The addresses of each workload, by instance name.
     pub addresses: BTreeMap<String, Vec<String>>,
-    /// The lasting address of an exclusive app on each private network.
+    /// The stable address of an exclusive app on each private network.
     pub private_addresses: BTreeMap<String, Ipv4Addr>,
     /// Whether the agent skipped a replica in this rollout, because the agent's policy forbids changing that replica.
     pub is_partial: bool,
@@ -64,7 +64,7 @@ pub(crate) async fn converge(
         ..Rollout::new(context, &spec, &published.record)
     };
     let result = Box::pin(rollout.converge()).await;
-    // A rollback has stopped the clients too.
+    // Restart the apps that use this app's network even after a failure, because a rollback stops them too.
     let resumed = shared_network::resume_clients(context, &spec.name).await;
     let Converged {
         observation,

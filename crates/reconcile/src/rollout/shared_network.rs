@@ -1,4 +1,5 @@
-//! Starts and stops the clients of an app's network. `domain_workloads::networking::shared` explains the keys.
+//! Starts and stops the clients of an app's network. A client is an app with `network_of`, and the owner is the app
+//! that it names. `domain_workloads::networking::shared` explains the config keys.
 
 use domain_fleet::observation::attachment::Attachment;
 use domain_fleet::observation::{Probe, Workload};
@@ -37,7 +38,7 @@ pub(crate) async fn around_start(
     start: BoxFuture<'_, Result<(), Error>>,
 ) -> Result<(), Error> {
     let cluster = fence.cluster();
-    // A rollback starts the workload of an earlier spec, so the instance decides.
+    // Go by the instance's config, not by `spec`, because a rollback starts the workload of an earlier spec.
     let was_client = async || {
         Ok::<_, Error>(
             store::known_fleet(cluster)
@@ -79,7 +80,8 @@ pub(crate) async fn around_start(
     started.and(retry_transient(finish).await)
 }
 
-/// Checks the owner itself, because after a boot nothing else has done that yet.
+/// Waits until the owner `app` is healthy, and returns its workload. Runs the health check here, because after a boot
+/// nothing else has run it yet.
 async fn until_healthy(context: &Context, app: &str) -> Result<Workload, Error> {
     let (cluster, began, mut healthy) = (&context.cluster, Instant::now(), None);
     loop {
@@ -139,7 +141,8 @@ async fn resolver(context: &Context, workload: &str) -> Result<String, Error> {
     }
 }
 
-/// Stops the clients in the network of the workload `owner`. Records each stop, so that the agent may undo it.
+/// Stops the clients that use the network of the workload `owner`. Records each stop, so that the agent may start them
+/// again.
 pub(crate) fn stop_clients<'a>(
     fence: &'a Fence<'a>,
     owner: &'a str,
@@ -187,7 +190,8 @@ pub(crate) fn stop_clients<'a>(
                     .record(rollout_record)
                     .await
                 {
-                    // The owner's own rollout has not been overtaken, and repeats this step.
+                    // Report a plain refusal: only the client was taken over, so the owner's rollout should retry this
+                    // step.
                     Err(error) if error.is_overtaken() => {
                         return Err(Error::refused(format!(
                             "another process is changing app {app}, which must stop first"
@@ -202,14 +206,14 @@ pub(crate) fn stop_clients<'a>(
     })
 }
 
-/// Starts the clients of `owner` after its rollout. A client that fails gets a status of its own.
+/// Starts the clients of `owner` after its rollout. If a client fails, the error goes into that client's status.
 pub(crate) fn resume_clients<'a>(
     context: &'a Context,
     owner: &'a str,
 ) -> BoxFuture<'a, Result<(), Error>> {
     Box::pin(async move {
         let cluster = &context.cluster;
-        // The agent has a task for each client.
+        // The agent skips this, because it has a separate task for each client.
         if context.agent().is_some()
             || store::known_fleet(cluster)
                 .await?

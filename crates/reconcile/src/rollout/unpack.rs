@@ -1,4 +1,5 @@
-//! Lets Incus unpack a new image while the old workload still serves. `domain_workloads::unpack` decides where.
+//! Makes Incus unpack a new image while the old workload still serves, by creating and deleting a temporary instance.
+//! `domain_workloads::unpack` decides on which members.
 //!
 //! A failure is only logged: the rollout works without this, and reports a bad image or a full pool itself.
 

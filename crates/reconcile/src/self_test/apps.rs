@@ -1,4 +1,4 @@
-//! Applies the throw-away apps with the code of a real apply, and runs commands in them.
+//! Applies the self-test's temporary apps through the normal apply code, and runs commands in them.
 
 use domain_automation::self_test::specs::Specs;
 use domain_automation::self_test::{Check, Outcome, Results, Subject};
@@ -15,7 +15,7 @@ use crate::error::Error;
 use crate::rollout::revision::App;
 use crate::snapshot::read_basic;
 
-/// Every run has the same owner, so that it can destroy what an earlier one has left.
+/// Every run uses the same owner id, so that it can destroy what an earlier run left behind.
 pub(super) const OWNER: &str = "homelabctl-doctor";
 
 /// The outcome of a check that has not passed.
@@ -69,7 +69,7 @@ pub(super) struct Apps<'a> {
 }
 
 impl Apps<'_> {
-    /// Gives the server of the first subject the feature of `check`.
+    /// Applies the test server app of the first member in `pair`, with the feature that `check` tests.
     pub(super) async fn apply_server(self, check: Check, pair: [&Subject; 2]) -> Result<App> {
         let spec = self.specs.server(check, pair, self.results)?;
         self.apply(spec, check == Check::Start).await

@@ -1,4 +1,4 @@
-//! Runs one check on all its members, and has the checks of processes and data.
+//! Runs one self-test check on all members that it applies to. Also implements the checks of processes and data.
 
 use domain_automation::self_test::specs::{DATA_FILE, EXIT_CODE, GREETING};
 use domain_automation::self_test::{Check, Outcome, Subject};
@@ -25,7 +25,8 @@ use crate::service::on;
 use crate::snapshot::read_basic;
 use crate::{observe, protection};
 
-/// Returns the outcomes in the order of `subjects`. Each member works with the next one, and the last with the first.
+/// Returns the outcomes in the order of `subjects`. For checks that need two members, each member is paired with the
+/// next one, and the last with the first.
 pub(super) async fn run(apps: Apps<'_>, check: Check, subjects: &[Subject]) -> Vec<Outcome> {
     let nexts = subjects.iter().cycle().skip(1);
     let pairs = Vec::from_iter(subjects.iter().zip(nexts).map(<[&Subject; 2]>::from));
@@ -160,7 +161,7 @@ async fn copy(apps: Apps<'_>, pair: [&Subject; 2]) -> Result {
     let [subject, next] = pair;
     apps.apply_server(Check::Copy, pair).await?;
     protection::run(apps.context, &Unit::App(subject.server()), &Duty::Copy).await?;
-    // Only this member copies to the next one.
+    // No other member copies to `next`, so any standby volume there is ours.
     let volumes = observe::stored::read(&apps.context.cluster).await?;
     let mut copies = volumes.iter().filter(|one| Role::Standby.is_role_of(one));
     ensure(

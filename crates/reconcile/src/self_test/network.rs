@@ -34,7 +34,7 @@ pub(super) async fn service(apps: Apps<'_>, pair: [&Subject; 2]) -> Result {
         .map_err(|_| NotPassed(Outcome::NotTried(reason.to_owned())))
 }
 
-/// The member's server stands outside the stack.
+/// Checks that the member's test server, which is outside an isolated stack, can't reach an app inside it.
 pub(super) async fn isolation(apps: Apps<'_>, subject: &Subject) -> Result {
     let (spec, app) = apps.specs.isolated(subject)?;
     let wanted = stack::Wanted {
@@ -71,7 +71,7 @@ pub(super) async fn isolation(apps: Apps<'_>, subject: &Subject) -> Result {
     )
 }
 
-/// Creates the network, and connects all servers to it. Returns the members on which that has failed.
+/// Creates the private network, and connects all test servers to it. Returns the members on which that failed.
 pub(super) async fn join(apps: Apps<'_>, pairs: &[[&Subject; 2]]) -> Vec<(usize, NotPassed)> {
     let created: Result = async {
         private_network::create(apps.context, &Specs::network()?, OWNER).await?;
@@ -92,7 +92,7 @@ pub(super) async fn join(apps: Apps<'_>, pairs: &[[&Subject; 2]]) -> Vec<(usize,
         .collect()
 }
 
-/// Downloads the page of the next member's server by its name.
+/// Checks that this member's test server can download a page from the next member's, addressed by name.
 pub(super) async fn reach(
     apps: Apps<'_>,
     [subject, next]: [&Subject; 2],

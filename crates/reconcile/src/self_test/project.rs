@@ -1,4 +1,4 @@
-//! Creates and removes the project of a self-test. Each step of the removal can run twice.
+//! Creates and removes the Incus project of a self-test. The removal is idempotent.
 
 use core::time::Duration;
 
@@ -21,7 +21,8 @@ use crate::{app, observe, store, uninstall};
 
 const TIMEOUT: Duration = Duration::from_secs(10 * 60);
 
-/// Returns the user's connection and pool, with our project for both the workloads and their records.
+/// Returns a cluster with the user's connection and pool, which uses the self-test's project for both workloads and
+/// records.
 pub(super) fn cluster(user: &Cluster) -> Cluster {
     let settings = Settings {
         project: NAME.to_owned(),
@@ -32,7 +33,7 @@ pub(super) fn cluster(user: &Cluster) -> Cluster {
     Cluster::new(user.client.clone(), settings)
 }
 
-/// Whether the project exists. Fails if a project of the user has its name.
+/// Whether the self-test's project exists. Fails if one of the user's own projects has that name.
 pub async fn is_left_over(user: &Cluster) -> Result<bool, Error> {
     ours::is_left_over(description(user).await?.as_deref()).map_err(Error::refused)
 }
@@ -44,7 +45,7 @@ pub(crate) async fn description(user: &Cluster) -> Result<Option<String>, Error>
         .map(|one| one.description))
 }
 
-/// `facts` describe the user's project.
+/// Creates the project, with a default profile that is derived from `facts` about the user's project.
 pub(super) async fn create(cluster: &Cluster, facts: &Facts) -> Result<(), Error> {
     let client = &cluster.client;
     client
@@ -64,7 +65,7 @@ pub(super) async fn create(cluster: &Cluster, facts: &Facts) -> Result<(), Error
         .await?)
 }
 
-/// Removes the project, if it exists, with all that its apps have outside of it.
+/// Removes the project, if it exists, and everything that its apps have created outside of it.
 pub async fn remove(user: &Cluster) -> Result<(), Error> {
     if !is_left_over(user).await? {
         return Ok(());

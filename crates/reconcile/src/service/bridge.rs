@@ -32,7 +32,8 @@ pub(crate) fn is_blocked(listing: &Listing) -> bool {
     members.any(|member| member.status == MemberStatus::Offline)
 }
 
-/// Returns the config of a bridge for an app that gets an address. `None` if the app needs no bridge, or can't get one.
+/// Returns the config for an app's own bridge, if the app gets an address. `None` if it needs no bridge, or can't get
+/// one.
 pub(crate) async fn own_config(
     cluster: &Cluster,
     spec: &AppSpec,
@@ -66,7 +67,7 @@ pub(crate) async fn set_check_proxy(
 ) -> Result<(), Error> {
     let cluster = fence.cluster();
     if let Some(CheckProxy { listen, target }) = proxy {
-        // Incus refuses the member's own address here if a network forward has it.
+        // Listen on all addresses, because Incus rejects the member's own address if a network forward uses it.
         let (listen, connect) = (format!("tcp:0.0.0.0:{listen}"), format!("tcp:{target}"));
         let device = [
             ("type", "proxy"),

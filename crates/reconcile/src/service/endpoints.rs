@@ -21,7 +21,7 @@ const PAUSE: Duration = Duration::from_millis(500);
 /// The default port of the Incus API. A member's firewall rarely drops it.
 const API_PORT: u16 = 8443;
 
-/// Returns the silent endpoints of an app. Leaves out those of members to which this computer has no route.
+/// Returns the endpoints of an app that accept no connection. Skips members to which this computer has no route.
 pub async fn silent_endpoints(state: &ServiceState) -> Vec<SilentEndpoint> {
     let mut addresses: BTreeMap<Ipv4Addr, (Ipv4Addr, Vec<u16>)> = BTreeMap::new();
     for (listen, rule) in state

@@ -82,7 +82,7 @@ pub(crate) async fn own_subnet(cluster: &Cluster) -> Result<Option<ipnet::Ipv4Ne
         .and_then(|interface| ipnet::Ipv4Net::new(host, interface.prefix_length).ok()))
 }
 
-/// Returns the LAN address of `member`. `networks` is the list of Incus.
+/// Returns the LAN address of `member`. `networks` are the networks that Incus lists.
 pub(crate) async fn address(
     cluster: &Cluster,
     networks: &[Network],
@@ -100,7 +100,8 @@ pub(crate) async fn address(
     Ok(address)
 }
 
-/// Returns `None` if the machine doesn't run IncusOS, or if this client is restricted and may not ask.
+/// Returns the interfaces that IncusOS reports. `None` if the machine doesn't run IncusOS, or if this client is
+/// restricted and lacks the permission.
 pub(crate) async fn os_interfaces(
     cluster: &Cluster,
     member: &Option<String>,
@@ -142,10 +143,11 @@ async fn address_on_linux(
     let type_of = |name: &String| listed(name).map_or("", |one| one.r#type.as_str());
     let (client, project) = (&cluster.client, &cluster.project);
     let mut names = client.send(on(network::names(project), member)).await?;
-    // Incus 6.0.4 lists the interfaces of the endpoint, whose cards may have other names than those of `member`.
+    // Incus 6.0.4 lists the interfaces of the member that we are connected to. The NICs of `member` may have other
+    // names.
     let mut cards = Vec::new();
     if member.is_some() {
-        // A restricted client may not ask.
+        // Ignore an error, because a restricted client lacks the permission.
         cards = client
             .send(on(network::card_names(), member))
             .await

@@ -100,8 +100,9 @@ pub(super) fn with_share(
     (!is_empty).then_some(put)
 }
 
-/// Gives all packets from the forwarded ports the listen address. After a live migration, the member doesn't know the open
-/// connections. If the guest sends first, its packet would get the member's address, and the client would reset it.
+/// Enables SNAT, so that all packets from the forwarded ports get the listen address as their source. After a live
+/// migration, the member doesn't know the open connections. If the guest sent first, its packet would get the member's
+/// address, and the client would reset the connection.
 pub(super) fn with_snat(mut put: ForwardPut) -> ForwardPut {
     for port in put.ports.iter_mut().filter(|port| rule(port).is_some()) {
         port.further.insert("snat".to_owned(), true.into());

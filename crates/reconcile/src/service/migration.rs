@@ -1,7 +1,8 @@
-//! Watches a live migration from its new member, and writes the forward there in time.
+//! Watches a live migration from its destination member, and creates the network forward there just before the guest
+//! runs.
 //!
-//! Incus copies the disk, creates the machine's tap device, copies the memory, and lets the guest run. It sends no event
-//! for these steps. A rollout removes the forward that is left over, on the old member or after a failure.
+//! Incus copies the disk, creates the VM's tap device, copies the memory, and lets the guest run. It sends no event for
+//! these steps. A rollout removes the forward that is left over, on the old member or after a failure.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -19,10 +20,10 @@ use crate::cluster::Cluster;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
 
-/// QEMU needs longer than this to start and to receive the memory.
+/// Shorter than the time that QEMU needs to start and to receive the memory.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// How often the agent looks for the guest's first packet. TCP repeats a lost packet after 200 ms at the earliest.
+/// How often the agent polls for the guest's first packet. TCP retransmits a lost packet after 200 ms at the earliest.
 const PACKET_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A migration to the member to which `cluster` is connected.
@@ -32,7 +33,8 @@ pub struct IncomingMigration {
     operation: Operation,
 }
 
-/// Returns the `arrivals` that are under way. Their new member has an operation that creates the existing machine.
+/// Returns the `arrivals` that are in progress. Incus shows each as a create operation for the existing VM on the
+/// destination member.
 pub async fn incoming(
     cluster: &Cluster,
     arrivals: &[Arrival],
@@ -114,7 +116,8 @@ impl IncomingMigration {
     }
 
     async fn until_first_packet(&self) -> Result<(), Error> {
-        // The forward takes the new connections of this member's workloads, so it must not exist while the disk is copied.
+        // Wait for the tap device. The forward captures new connections from this member's workloads, so it must not
+        // exist while the disk is still being copied.
         let tap = loop {
             if let Some(tap) = self.tap().await {
                 break tap;
@@ -122,7 +125,7 @@ impl IncomingMigration {
             sleep(POLL_INTERVAL).await;
         };
         retry_transient(|| self.write_forward()).await?;
-        // QEMU announces the MAC address of even a silent guest.
+        // Even an idle guest shows a packet, because QEMU announces its MAC address.
         while self.packets(&tap).await.unwrap_or(0) == 0 {
             sleep(PACKET_INTERVAL).await;
         }

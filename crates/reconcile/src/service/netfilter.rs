@@ -16,7 +16,7 @@ use crate::error::Error;
 /// The dummy address of RFC 7600, which gets no traffic.
 const PROBE_ADDRESS: Ipv4Addr = Ipv4Addr::new(192, 0, 0, 8);
 
-/// A probe that stays for this time was left by an interrupted apply.
+/// A probe forward that exists for this long counts as left over from an interrupted apply.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(15);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -43,8 +43,8 @@ pub async fn without_netfilter(cluster: &Cluster) -> Option<NoNetfilter> {
     }
 }
 
-/// Whether a member lacks `br_netfilter`. Unlike [`without_netfilter`], this also knows about members without a forward.
-/// It writes to Incus for that, so a plan must not call it.
+/// Whether a member lacks `br_netfilter`. Unlike [`without_netfilter`], this also covers members without a forward. It
+/// creates a temporary forward for that, so a plan must not call it.
 pub(super) async fn is_missing(
     cluster: &Cluster,
     seen: &Network,
@@ -72,7 +72,8 @@ async fn probe_members(cluster: &Cluster, seen: &Network, bridge: &str) -> Resul
     Ok(!client.send(network::without_netfilter()).await?.is_empty())
 }
 
-/// Creates and deletes a forward without ports. Incus then checks the module, and its warning stays.
+/// Creates and deletes a forward without ports. That makes Incus check for the module, and its warning outlasts the
+/// forward.
 async fn probe(cluster: &Cluster, bridge: &str, member: &Option<String>) -> Result<(), Error> {
     let (project, address) = (&cluster.project, &PROBE_ADDRESS.to_string());
     let empty = ForwardPut {

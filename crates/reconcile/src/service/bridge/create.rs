@@ -21,20 +21,21 @@ use crate::store;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// A bridge that stays unfinished for this time was left by an interrupted create.
+/// A bridge that stays unfinished for this long counts as left over from an interrupted create.
 const CREATE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// What this process has seen of the bridges that no app has published yet.
+/// What this process knows about the bridges that no published app has yet.
 #[derive(Default)]
 pub(in crate::service) struct UnfinishedBridges {
-    /// Each with the time at which this process has first seen it.
+    /// The unfinished bridges, each with the time at which this process first saw it.
     unfinished: BTreeMap<String, Instant>,
-    /// Incus searches all profiles to show a network, so these are not read again.
+    /// The bridges known to be finished. They are not read again, because Incus searches all profiles to show a
+    /// network.
     finished: BTreeSet<String>,
 }
 
 impl UnfinishedBridges {
-    /// Returns the lowest name of a bridge besides `own` that a process may be creating now.
+    /// Returns the lowest name among the bridges other than `own` that some process may be creating now.
     async fn in_progress(&mut self, cluster: &Cluster, own: &str) -> Result<Option<String>, Error> {
         let names = cluster.client.send(network::names(PROJECT)).await?;
         self.finished.retain(|name| names.contains(name));
@@ -115,7 +116,7 @@ async fn define_pending(
             return Ok(());
         };
         delete(cluster, app).await;
-        // Both processes may have withdrawn. The lower name goes first.
+        // Both processes may have backed off. The one with the lower bridge name retries first.
         if other < name {
             sleep(4 * POLL_INTERVAL).await;
         }

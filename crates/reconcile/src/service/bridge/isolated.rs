@@ -27,7 +27,7 @@ pub(crate) async fn create(
     super::create(cluster, owner, config, members).await
 }
 
-/// Treats 404 as success.
+/// Deletes the bridge and the ACL of `owner`. Treats 404 as success.
 pub(crate) async fn delete(cluster: &Cluster, owner: &str) -> Result<(), Error> {
     delete_named(cluster, &name(cluster, owner)).await
 }

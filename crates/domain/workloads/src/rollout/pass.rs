@@ -1,5 +1,5 @@
-//! One pass of a rollout: picks the most urgent slot of an app and returns the [`Decision`] for it. Each rule is a
-//! method that returns `None` if it doesn't apply.
+//! One pass of a rollout: picks the most urgent slot of an app and returns the [`Decision`] for it. A slot is the
+//! computed state of one replica. Each rule is a method that returns `None` if it doesn't apply.
 
 mod address;
 mod create;

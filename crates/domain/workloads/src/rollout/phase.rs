@@ -28,7 +28,7 @@ pub enum Phase {
     Degraded,
     /// A member doesn't answer, so the state of some workloads is unknown.
     Unknown,
-    /// A person has stopped the app.
+    /// A user has stopped the app.
     Stopped,
     /// The app is being destroyed.
     Deleting,
@@ -125,7 +125,7 @@ fn of_slot(slot: &Slot<'_>, spec: &AppSpec, rollout_record: &RolloutRecord) -> P
         Slot::Reloading { .. } => Phase::Soaking,
         Slot::Leftovers(_) => Phase::Draining,
         Slot::Unclaimed(_) => Phase::Starting,
-        // The agent repairs only a degraded app after a failed apply.
+        // Report `Degraded`, because after a failed apply the agent repairs an app only in that phase.
         Slot::Reverting(_) => Phase::Degraded,
         Slot::StaleCandidate(_) => Phase::Reverting,
         Slot::Outdated(workload) if workload.status == Status::Stopped => Phase::Degraded,

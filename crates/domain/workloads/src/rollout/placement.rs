@@ -81,10 +81,10 @@ pub(crate) fn choose_within(
         })
 }
 
-/// Says how busy a member is, for new stacks and apps alike: its number of stacks and apps outside of stacks, and then
-/// its number of instances. `expected` are the units that may have no instance there yet.
+/// Returns a member's load, for placing both new stacks and new apps: first its number of units (stacks, and apps
+/// outside of stacks), then its number of instances. `expected` has the units that may have no instance there yet.
 ///
-/// Units come first, because a stack gets its member before anyone knows how many apps it has.
+/// Units are compared first, because a stack is placed before its number of apps is known.
 pub fn load(observation: &Observation, expected: &UnitsByMember, member: &str) -> (usize, usize) {
     let none = std::collections::BTreeSet::new();
     let [listed, expected] =
@@ -96,7 +96,8 @@ pub fn load(observation: &Observation, expected: &UnitsByMember, member: &str) -
     )
 }
 
-/// Ranks the failure domain of `member`, best first: without an offline member, then by its workloads of the app.
+/// Returns a sort key for the failure domain of `member`. Domains without an offline member sort first, then those with
+/// the fewest workloads of this app.
 fn domain_rank(observation: &Observation, member: &str) -> (bool, usize) {
     let domain = observation.failure_domains.get(member);
     let mut peers = observation
@@ -198,7 +199,7 @@ pub fn recovery_destination(inputs: &Inputs<'_>, workload: &Workload) -> Result<
     if let Some(tie) = crate::rollout::relocation::ties(spec).first() {
         return Err(format!("it uses {tie} of {home}"));
     }
-    // `placement.member` doesn't count, because it may name the failed member.
+    // Ignore `placement.member`, because it may name the failed member.
     let placement = spec.group().map(Placement::in_group);
     let chosen = choose_within(inputs, &workload.place, placement.as_ref());
     chosen

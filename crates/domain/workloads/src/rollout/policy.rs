@@ -109,7 +109,8 @@ impl Limits {
         // A recovered workload starts at once if it was running when its member failed.
         let is_recovered = inputs.memory.steps.migrated.contains(&workload.name)
             && inputs.observation.missed_autostart.contains(&workload.name);
-        // A start that fails for a share changes `started_at`. The rollout goes on, so that it reports the cause.
+        // A start that fails to mount a share still changes `started_at`. Let the rollout continue, so that it reports
+        // the cause.
         let has_tried =
             inputs.spec.has_shares() && inputs.memory.steps.has_failed_start(&workload.name);
         !is_recovered

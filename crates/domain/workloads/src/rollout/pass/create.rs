@@ -94,7 +94,8 @@ impl Pass<'_> {
         .collect()
     }
 
-    /// Returns the steps that keep an exclusive app's stopped workloads, except `keeps`, off after a power cut.
+    /// Returns the steps that disable autostart on an exclusive app's stopped workloads, except `keeps`, so that Incus
+    /// doesn't start them after a power cut.
     pub(super) fn autostart_steps(&self, place: &Place, keeps: Option<&str>) -> Vec<Step> {
         let observation = self.observation;
         let would_start = |one: &&Workload| {

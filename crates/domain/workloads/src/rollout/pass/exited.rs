@@ -1,4 +1,5 @@
-//! Reads the exit code of a workload that has ended, and starts a candidate again when its backoff is over.
+//! Reads the exit code of a workload that has exited, and restarts an exited candidate (a new workload on trial) after
+//! its backoff delay.
 
 use domain_fleet::observation::{Status, Workload};
 
@@ -18,7 +19,7 @@ impl Pass<'_> {
             .then(|| Step::ReadExitCode { name: name.clone() })
     }
 
-    /// Holds a start back until the exit code is read, because the start erases it.
+    /// Postpones `start` until the exit code has been read, because a start erases the code.
     pub(super) fn after_exit_code(&self, workload: &Workload, start: Decision) -> Decision {
         match self.read_exit_code(workload) {
             Some(read) => Decision {
@@ -29,7 +30,7 @@ impl Pass<'_> {
         }
     }
 
-    /// Starts a stopped candidate again. Its trial keeps its deadline.
+    /// Restarts a stopped candidate once its backoff delay is over. The restart doesn't extend the trial's deadline.
     pub(super) fn restart_candidate(&self, candidate: &Workload) -> Option<Decision> {
         if candidate.status != Status::Stopped || self.now < self.next_restart(candidate)? {
             return None;

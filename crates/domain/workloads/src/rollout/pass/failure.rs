@@ -164,7 +164,8 @@ impl<'a> Pass<'a> {
         self.is_exclusive().then(|| self.merge(restarts)).flatten()
     }
 
-    /// Whether a workload is stopped beside its volumes, and this process has not already failed to start it.
+    /// Whether a workload is stopped, is on the same member as its volumes, and this process has not already failed to
+    /// start it.
     pub(super) fn can_start(&self, workload: &Workload) -> bool {
         let start_failed = self.memory.steps.start_error(&workload.name).is_some()
             || self.memory.steps.exited.contains(&workload.name);
@@ -194,7 +195,7 @@ impl<'a> Pass<'a> {
         }
     }
 
-    /// Returns the steps that read the output and the exit code of each failed candidate, unless they are known.
+    /// Returns the steps that read the output and the exit code of each failed candidate. Skips what was already read.
     fn read_output_steps(&self, failed: &[&Workload]) -> Vec<Step> {
         let unread = |candidate: &&&Workload| {
             let outputs = &self.memory.steps.outputs;
@@ -217,7 +218,7 @@ impl<'a> Pass<'a> {
     fn describe(&self, why: &str, candidate: &Workload) -> String {
         let output = self.memory.steps.outputs.get(&candidate.name);
         let start_error = self.memory.steps.start_error(&candidate.name);
-        // The program has not run, so its output would be that of an earlier start.
+        // If mounting a share failed, the program has not run. Omit its output, which would be from an earlier start.
         if let Some(failure) = start_error.and_then(|error| share::failure::of_rollout(error)) {
             return failure;
         }

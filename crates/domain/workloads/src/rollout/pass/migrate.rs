@@ -1,5 +1,5 @@
-//! Moves an instance itself to another member, instead of replacing it: a virtual machine, or the workload of a
-//! fenced member.
+//! Migrates an existing instance to another member, instead of replacing it with a new one. This applies to virtual
+//! machines, and to the workloads of a fenced member (one that is known to be off).
 
 use domain_fleet::observation::{Status, Workload};
 use domain_fleet::store::entry::relocation::{Relocation, migrates};
@@ -12,7 +12,7 @@ use crate::rollout::step::Step;
 use crate::rollout::{Decision, Next, PROBE_INTERVAL};
 
 impl<'a> Pass<'a> {
-    /// Moves a machine with its root disk, unless it needs a new generation anyway.
+    /// Migrates a virtual machine with its root disk. Returns `None` if the workload needs a new generation anyway.
     pub(super) fn migrate_machine(
         &self,
         workload: &Workload,
@@ -23,7 +23,7 @@ impl<'a> Pass<'a> {
             Status::Running | Status::Stopped | Status::Evacuated => {
                 self.migrate(workload, &relocation.to, &relocation.reason)
             }
-            // A guest that hangs or is frozen can't migrate while it runs.
+            // A hung or frozen guest can't be live-migrated, so stop it first.
             Status::Failed | Status::Other => self.stop(workload),
             Status::Moving | Status::Unknown | Status::Lost => Decision {
                 next: Next::Wait(PROBE_INTERVAL),
@@ -32,7 +32,7 @@ impl<'a> Pass<'a> {
         })
     }
 
-    /// Moves a virtual machine of an app that a person has stopped.
+    /// Migrates a virtual machine of an app that a user has stopped.
     pub(super) fn migrate_stopped(&self) -> Option<Decision> {
         let workloads = self.observation.workloads.iter();
         workloads
@@ -40,7 +40,7 @@ impl<'a> Pass<'a> {
             .find_map(|one| self.migrate_machine(one, self.relocation(one)?))
     }
 
-    /// Fails the rollout if the declared member has gone away before a workload has moved there.
+    /// Fails the rollout if the member in `placement.member` became unavailable before a workload could move there.
     pub(super) fn fail_if_not_relocated(&self) -> Option<Decision> {
         let member = self.spec.member().filter(|_| !self.only_repairs())?;
         let has_stayed = |one: &Workload| {
@@ -58,7 +58,7 @@ impl<'a> Pass<'a> {
         })
     }
 
-    /// Takes a workload off its member, if the member is fenced and all disks of the workload are on a shared pool.
+    /// Moves a workload to another member, if its own member is fenced and all its disks are on a shared pool.
     pub(super) fn recover(&self, _place: &Place, slot: &Slot<'a>) -> Option<Decision> {
         let Slot::Unreachable(workload) = slot else {
             return None;

@@ -1,4 +1,5 @@
-//! The pass for a stateless per-node app. All machines roll at once and independently, in one merged decision.
+//! The rollout pass for a stateless per-node app. All machines are upgraded at once and independently, in one merged
+//! decision.
 
 use domain_spec::app::place::Place;
 

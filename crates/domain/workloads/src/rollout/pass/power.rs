@@ -1,4 +1,4 @@
-//! The rules for an app that a person has stopped or restarts.
+//! The rollout rules for an app that a user has stopped, or has asked to restart.
 
 use domain_spec::app::place::Place;
 
@@ -9,7 +9,7 @@ use crate::rollout::slot::{Slot, is_running};
 use crate::rollout::step::Step;
 
 impl<'a> Pass<'a> {
-    /// Stops what runs, and starts nothing. A workload that a move needs is created stopped.
+    /// Stops all running workloads, and starts none. If a move needs a new workload, it is created but not started.
     pub(super) fn keep_stopped(&self) -> Decision {
         let stops = Vec::from_iter(self.to_stop().flat_map(|one| self.stop(one).steps));
         if !stops.is_empty() {
@@ -30,7 +30,8 @@ impl<'a> Pass<'a> {
             })
     }
 
-    /// Stops an exclusive workload, which the next pass starts and checks. A stateless one counts as outdated instead.
+    /// Begins a requested restart by stopping an exclusive workload. The next pass starts it and checks its health. A
+    /// stateless workload counts as outdated instead, and is replaced.
     pub(super) fn restart_in_place(&self, place: &Place, slot: &Slot<'a>) -> Option<Decision> {
         if *slot != Slot::Converged
             || self.rollout_record.restart_requests.is_empty()

@@ -1,4 +1,5 @@
-//! Changes files in a running workload, and keeps or reverts them after their trial.
+//! Decides the steps of a reload, which changes files in a running workload without a restart. A trial of health checks
+//! then decides whether the new files are kept or reverted.
 
 use domain_fleet::observation::Workload;
 use domain_fleet::store::rollout_record::FailureRecord;
@@ -44,7 +45,8 @@ impl<'a> Pass<'a> {
                 });
                 Some(decision)
             }
-            // The other process may have deleted some saved files already, so the content is unknown afterwards.
+            // Another process began this reload and may have deleted some saved files already, so the content is
+            // unknown after the revert.
             None => Some(self.revert(workload, UNKNOWN_HASHES)),
         }
     }

@@ -1,4 +1,5 @@
-//! Changes a workload that keeps its root disk, in place.
+//! Decides how to update a workload whose root disk is kept across rollouts. Such a workload is edited in place instead
+//! of being replaced.
 
 use domain_fleet::observation::{Status, Workload};
 use domain_fleet::root_disk::kept::KeptState;
@@ -13,7 +14,7 @@ use crate::rollout::step::DeleteReason;
 use crate::rollout::{Decision, resize};
 
 impl<'a> Pass<'a> {
-    /// Claims a root disk, or ends an edit whose trial is over.
+    /// Marks a root disk as kept (claims it), or commits or reverts an edit whose trial is over.
     pub(super) fn settle_root_disk(&self, _place: &Place, slot: &Slot<'a>) -> Option<Decision> {
         let step = match slot {
             Slot::Unclaimed(workload) => DiskAction::claim(self.spec, workload).of(workload),
@@ -26,7 +27,8 @@ impl<'a> Pass<'a> {
                     return Some(self.stop(workload));
                 }
                 let mut decision = self.with_steps(vec![DiskAction::Revert.of(workload)]);
-                // The failed settings have ended the workload. The agent may start it only if the record says so.
+                // The failed settings have stopped the workload. Record that stop as the rollout's, or the agent may
+                // not restart the workload.
                 decision
                     .rollout_record
                     .adopt_stops(self.observation, self.now);
@@ -46,14 +48,15 @@ impl<'a> Pass<'a> {
     pub(super) fn upgrade_kept(&self, workload: &Workload) -> Option<Decision> {
         self.kept_state(workload)
             .filter(|_| self.spec.keeps_root_disk())?;
-        // The settings come first, because they may turn live migration on.
+        // Apply the new settings before a move, because they may enable live migration.
         if let Some(relocation) = self
             .relocation(workload)
             .filter(|_| workload.spec == self.spec_hash)
         {
             return self.migrate_machine(workload, relocation);
         }
-        // The deletion leaves the disk, and the next create reports that it is on another member than the volumes.
+        // Deleting the workload keeps its disk. The next create then reports that the disk and the volumes are on
+        // different members.
         if self.is_apart_from_volumes(workload) {
             return Some(self.delete(&[workload], DeleteReason::Leftover));
         }
@@ -100,7 +103,7 @@ impl<'a> Pass<'a> {
             }
             .of(workload),
         ]);
-        // A new trial begins. A serving workload stays if it fails.
+        // The edit begins a new trial. Record the workload as serving, so that it isn't deleted if the trial fails.
         decision.rollout_record.record_workload(workload);
         decision
             .rollout_record

@@ -114,7 +114,8 @@ impl Pass<'_> {
         decision
     }
 
-    /// Lets the forward of a moved address be written while its workload is created and started.
+    /// If the service address moves to another member, adds the step that writes its forward in the same pass that
+    /// creates and starts the workload.
     fn forward_early(&self, service_state: &ServiceState, decision: &mut Decision) {
         let router = Router {
             inputs: self,

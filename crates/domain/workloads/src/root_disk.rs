@@ -1,5 +1,5 @@
-//! The settings of an instance whose root disk is kept. The declaration replaces all of them, as it does in a new
-//! generation, except those that belong to the disk.
+//! Computes the settings of an Incus instance whose root disk is kept across rollouts. The declaration replaces all
+//! settings, as it would in a new generation, except those that belong to the disk.
 
 mod carrier;
 mod edit;
@@ -22,7 +22,8 @@ use crate::render::root::is_root;
 pub use carrier::{WORKLOAD_KEYS, workload_keys};
 pub use edit::{PreviousSettings, SavedFile};
 
-/// What one request replaces in an instance. It has no `Debug`, because the values may be secrets.
+/// The settings of an instance that one update request replaces. Doesn't implement `Debug`, because the values may be
+/// secrets.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settings {
     pub description: String,
@@ -36,9 +37,9 @@ pub struct Settings {
 pub struct Machine {
     pub kind: Kind,
     pub own: Settings,
-    /// The config with that of the profiles.
+    /// The instance's config, merged with that of its profiles.
     pub expanded_config: Config,
-    /// The devices with those of the profiles.
+    /// The instance's devices, merged with those of its profiles.
     pub expanded_devices: BTreeMap<String, Config>,
 }
 
@@ -59,14 +60,16 @@ impl Settings {
     }
 }
 
-/// Returns the keys that mark a workload. With them, Incus refuses each deletion, also a late one.
+/// Returns the config keys that mark a workload's root disk as kept. With them, Incus refuses every delete request,
+/// even a delayed one.
 pub fn marks() -> Config {
     [(KEPT, "kept"), (PROTECTION, "true")]
         .map(|(key, value)| (key.to_owned(), value.to_owned()))
         .into()
 }
 
-/// Returns the key that keeps Incus from moving a local disk by itself. A move then has its record, as with any volume.
+/// Returns the config key that stops Incus from moving a local root disk during an evacuation. Every move is then ours
+/// and has a record, as with any volume.
 pub fn evacuation(spec: &AppSpec) -> Option<(String, String)> {
     let stays = spec.keeps_root_disk()
         && Method::of(spec) == Method::Copy
@@ -82,13 +85,15 @@ impl Machine {
             .find(|(_, device)| is_root(device))
     }
 
-    /// Incus deletes the keys in a TPM together with its device.
+    /// Returns the TPM devices. They must be preserved, because Incus deletes the keys in a TPM together with its
+    /// device.
     fn tpms(&self) -> impl Iterator<Item = (String, Config)> {
         let devices = self.expanded_devices.clone().into_iter();
         devices.filter(|(_, device)| device.get("type").is_some_and(|kind| kind == "tpm"))
     }
 
-    /// Completes `wanted` with what belongs to the disk: the keys of Incus, the pool, a larger size, and the TPM.
+    /// Adds to `wanted` the current settings that belong to the disk: Incus's own config keys, the pool, the size if it
+    /// is larger, and the TPM.
     fn with_disk(&self, mut wanted: Settings) -> Settings {
         let config = self.own.config.clone().into_iter();
         wanted
@@ -106,7 +111,7 @@ impl Machine {
         wanted
     }
 
-    /// Copies the values of `keys` into `settings`, as far as the instance has them.
+    /// Copies those of `keys` that the instance has into `settings`.
     fn retain_keys(&self, settings: &mut Settings, keys: &[&str]) {
         let config = self.own.config.clone().into_iter();
         settings
@@ -119,7 +124,7 @@ fn is_of_incus(key: &str) -> bool {
     key.starts_with("image.") || key.starts_with("volatile.") && key != CLUSTER_GROUP
 }
 
-/// Gives a root device the settings that the existing disk can't change.
+/// Overwrites the settings of `root` that can't change on an existing disk with their `current` values.
 fn fit_root(root: &mut Config, current: &Config) {
     let size = |device: &Config| parse_size(device.get(SIZE)?);
     let grows = size(root) > size(current);

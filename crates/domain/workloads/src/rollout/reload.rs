@@ -1,4 +1,5 @@
-//! The step and the trial of a reload. `domain_spec::app::reload` describes the files.
+//! Defines the step of a reload, and evaluates its trial from the health checks. A reload changes files in a running
+//! workload without a restart. `domain_spec::app::reload` describes the files.
 
 use core::fmt;
 use core::time::Duration;
@@ -14,7 +15,8 @@ use domain_spec::value::moment::Moment;
 use super::Inputs;
 use super::slot::{Slot, Trial};
 
-/// The time for which the check may fail after a reload. Unlike a candidate, the workload has clients meanwhile.
+/// How long the health check may keep failing after a reload. Unlike a candidate, the workload is serving clients
+/// during that time.
 const FAILURE_LIMIT: Duration = Duration::from_secs(30);
 
 /// One of the steps that change files in place.
@@ -32,7 +34,7 @@ pub struct ReloadStep {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
-    /// Save the files, write the declared content and run the commands.
+    /// Save the current files, write the declared content and run the reload commands.
     Write {
         /// The time of the workload's last start.
         started_at: String,
@@ -41,9 +43,9 @@ pub enum Action {
     Keep { hashes: String },
     /// Write the saved content back, and delete the saved files.
     Revert {
-        /// Whether a program runs that must read the files again.
+        /// Whether the workload is running, so that its program must reread the files.
         is_running: bool,
-        /// The hashes of the content afterwards.
+        /// The hashes of the files' content after the revert.
         hashes: String,
     },
 }
@@ -78,7 +80,7 @@ struct Attempt {
 }
 
 impl Attempts {
-    /// Notes a step that has succeeded, or a write that has failed with `error`.
+    /// Records a step that has succeeded, or a write that has failed with `error`.
     pub(super) fn record(&mut self, step: &ReloadStep, error: Option<String>) {
         if let Action::Write { started_at } = &step.action {
             let attempt = Attempt {
@@ -92,7 +94,7 @@ impl Attempts {
         }
     }
 
-    /// Notes the health checks of a pass.
+    /// Records the health check results of one pass.
     pub fn record_probes(&mut self, probes: &BTreeMap<String, Probe>, now: Moment) {
         for (name, attempt) in &mut self.0 {
             attempt.first_checked_at.get_or_insert(now);

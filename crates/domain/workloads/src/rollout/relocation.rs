@@ -9,15 +9,15 @@ use domain_spec::app::device::is_passthrough;
 use super::Inputs;
 
 impl<'a> Inputs<'a> {
-    /// Returns where a workload must go. A member that no longer takes workloads cancels the relocation.
+    /// Returns the pending relocation of a workload. Returns `None` if the target member no longer accepts workloads.
     pub(crate) fn relocation(&self, workload: &Workload) -> Option<&'a Relocation> {
         let relocation = self.rollout_record.relocations.get(&workload.name)?;
         let is_there = workload.member.as_ref() == Some(&relocation.to);
         (!is_there && !self.only_repairs() && self.is_open(&relocation.to)).then_some(relocation)
     }
 
-    /// Whether the detached volumes of a workload are on another member now, so that it can't start again.
-    /// A move leaves such a workload if it can't delete it, and a restore then replaces that move.
+    /// Whether a workload's detached volumes are now on another member, so that it can't start again. This happens if a
+    /// move fails to delete the old workload, and a restore then supersedes that move.
     pub(crate) fn is_apart_from_volumes(&self, workload: &Workload) -> bool {
         let Some(member) = workload.member.as_deref().filter(|_| workload.released) else {
             return false;

@@ -41,7 +41,7 @@ pub fn decide(
         && !observation.kept.contains_key(&only.name)
         && !rollout_record.is_pending_delete(only)
     {
-        // An interrupted apply has not claimed the disk yet.
+        // An interrupted apply has not marked the root disk as kept yet. Do that first, so that the disk survives.
         vec![DiskAction::claim(spec, only).of(only)]
     } else if !live.is_empty() {
         live.iter()

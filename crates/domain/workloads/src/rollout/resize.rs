@@ -12,7 +12,8 @@ pub fn can_keep_workload(
     observation: &Observation,
     workload: &Workload,
 ) -> bool {
-    // Only a running program can prove new files. A stopped workload stays as the way back from a new generation.
+    // New files can only be health-checked in a running workload. A stopped workload with changed files is replaced
+    // instead, and stays available for a rollback.
     (workload.spec == hash || has_only_grown(spec, observation, workload))
         && (workload.status == Status::Running
             || changed_files(spec, observation, workload).is_empty())
@@ -60,7 +61,8 @@ pub(super) fn volume_of<'a>(
 
 /// Whether an outdated workload differs from `spec` only in what changes in place, and no volume shrinks.
 fn has_only_grown(spec: &AppSpec, observation: &Observation, workload: &Workload) -> bool {
-    // An adopted instance has no mounts for files that reload, nor has one in a project that forbids `raw.lxc`.
+    // A reload needs bind mounts for its files. An adopted instance lacks them, and so does an instance in a project
+    // that forbids `raw.lxc`.
     if spec.has_reloads() && !observation.files.contains_key(&workload.name) {
         return false;
     }

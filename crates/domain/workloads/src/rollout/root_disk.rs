@@ -32,10 +32,11 @@ pub struct DiskStep {
 pub enum DiskAction {
     /// Make the root disk a volume of the app, and protect the workload against deletion.
     Claim {
-        /// The kept spec that the workload matches as it is. The workload gets its hashes.
+        /// Set if the spec is unchanged apart from `root_disk`. The workload then gets the hashes of this spec, which
+        /// keeps the root disk.
         matches: Option<Box<AppSpec>>,
     },
-    /// Take the snapshot before this change, unless the apply has taken it.
+    /// Take a snapshot before the edit, unless this apply has already taken one.
     Snapshot,
     /// Write the declared settings, and save the previous ones.
     Edit {
@@ -124,10 +125,10 @@ impl DiskStep {
     }
 }
 
-/// What this process has done to the app's only workload.
+/// The results of this process's steps on the only workload of an app with a kept root disk.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Edits {
-    /// The workloads that it has created from the image.
+    /// The workloads that this process has created from the image.
     pub(super) created: BTreeSet<String>,
     pub(super) has_snapshot: bool,
     /// Whether Incus has refused the settings while the workload ran.
@@ -165,7 +166,7 @@ impl<'a> Inputs<'a> {
             .any(|one| one.volume == ROOT_DISK)
     }
 
-    /// Returns the slot that comes before `slot`, if the root disk of the place's only workload needs a step.
+    /// Returns the slot that overrides `slot`, if the root disk of the place's only workload needs a step first.
     pub(super) fn slot_of_disk(&self, workload: &'a Workload, slot: &Slot<'a>) -> Option<Slot<'a>> {
         if !workload.status.is_reachable()
             || matches!(slot, Slot::Skipped | Slot::Pending | Slot::Leftovers(_))
@@ -184,7 +185,8 @@ impl<'a> Inputs<'a> {
         }
     }
 
-    /// A first workload that fails its trial goes with its disk, so that the user can correct the image.
+    /// Whether the workload's root disk may hold data worth keeping. A first workload that fails its trial is deleted
+    /// with its disk, so that the user can correct the image.
     fn may_have_data(&self, workload: &Workload, slot: &Slot<'a>) -> bool {
         let is_new =
             self.memory.steps.edits.created.contains(&workload.name) || !workload.ever_started;

@@ -1,5 +1,5 @@
-//! Classifies the workloads at each place into one state, the [`Slot`]. The state can be derived from Incus alone, so a
-//! rollout can resume after its record is lost.
+//! Classifies the workloads at each place (one replica of an app) into one state, the [`Slot`]. The state can be
+//! derived from Incus alone, so a rollout can resume after its record is lost.
 
 mod trial;
 
@@ -59,9 +59,10 @@ pub enum Slot<'a> {
         /// `None` if another process began the reload.
         trial: Option<Trial>,
     },
-    /// The app keeps its root disk, and the workload isn't marked yet.
+    /// The app keeps its root disk, but the workload isn't marked as kept yet.
     Unclaimed(&'a Workload),
-    /// The workload has edited settings that have failed, or are no longer declared.
+    /// The workload's settings were edited in place and must be reverted, because they have failed or are no longer
+    /// declared.
     Reverting(&'a Workload),
     /// The candidate was created from an earlier spec.
     StaleCandidate(&'a Workload),
@@ -137,7 +138,8 @@ impl<'a> Inputs<'a> {
         match slot {
             slot @ (Slot::Converged | Slot::Skipped) => slot,
             slot if self.rollout_record.is_stopped => match slot {
-                // The workload of an exclusive app shows where its data is.
+                // An exclusive app needs a workload even while it is stopped, because the workload shows which member
+                // has its data.
                 Slot::Missing if self.is_exclusive() => slot,
                 Slot::Leftovers(_) | Slot::Pending | Slot::Unreachable(_) => slot,
                 _ => Slot::Converged,

@@ -85,7 +85,7 @@ pub enum Step {
     },
     /// Change files in a workload, or keep or revert such a change.
     Reload(ReloadStep),
-    /// Claim the root disk of a workload, or change that workload in place.
+    /// Mark a workload's root disk as kept, or edit such a workload in place.
     RootDisk(DiskStep),
     /// Stop a workload without deleting it.
     Stop {
@@ -108,7 +108,8 @@ pub enum Step {
         generation: u64,
         name: String,
     },
-    /// Keep Incus from starting a stopped workload at a boot, beside the generation that replaces it.
+    /// Stop Incus from starting a stopped workload when its member boots. It would run next to the generation that
+    /// replaces it.
     DisableAutostart {
         place: Place,
         generation: u64,
@@ -132,9 +133,9 @@ pub enum Step {
         place: Place,
         name: String,
         to: String,
-        /// Whether the instance runs. Otherwise its member is offline, and Incus changes only its database.
+        /// Whether the instance is running. If its member is offline, Incus only updates its database.
         is_live: bool,
-        /// The reason, for the history.
+        /// The reason to show in the event history.
         reason: String,
     },
     /// Write the health stamp: the time of the workload's first healthy check.

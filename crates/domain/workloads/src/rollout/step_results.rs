@@ -38,8 +38,9 @@ pub struct StepResults {
     pub(super) exit_codes: BTreeMap<String, Option<ExitCode>>,
     /// The time of each workload's latest start. A new time makes the exit code stale.
     start_times: BTreeMap<String, String>,
-    /// Workloads that have a new start time although their start has failed. Incus reports a failure if the program
-    /// exits before Incus has set up the devices. Only an exit code tells that from a real failure.
+    /// Workloads that have a new start time although their start has failed. Incus also reports a failed start if the
+    /// program exits before Incus has set up the devices. Only an exit code distinguishes that case from a real
+    /// failure.
     may_have_run: BTreeSet<String>,
     /// The workloads that this process has moved to another member.
     pub(super) migrated: BTreeSet<String>,
@@ -154,7 +155,7 @@ impl StepResults {
                 self.record_start(name);
             }
             Step::Start { name, .. } => self.record_start(name),
-            // The failures of the new settings say nothing about the previous ones.
+            // Forget the failures of the reverted settings, because they don't apply to the restored ones.
             Step::RootDisk(DiskStep {
                 name,
                 action: DiskAction::Revert,

@@ -1,4 +1,5 @@
-//! Says what a running rollout waits for. It needs only the records and what Incus lists, so any process can tell.
+//! Describes, for display, what each running rollout is waiting for. Uses only the stored records and the lists from
+//! Incus, so it works in any process, including one that doesn't execute the rollout.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,16 +18,16 @@ use crate::unpack;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Wait {
-    /// Continues the sentence "App web waits for".
+    /// Completes the sentence "App web waits for".
     pub what: String,
-    /// How far that has come.
+    /// The progress so far, or the time left.
     pub detail: Option<String>,
 }
 
 /// What Incus is doing, and which images it lacks.
 #[derive(Debug, Default)]
 pub struct Activity {
-    /// By the id of the operation.
+    /// The running operations, by operation id.
     pub tasks: BTreeMap<String, Task>,
     /// The apps whose image the cluster doesn't have.
     pub without_image: BTreeSet<String>,
@@ -35,10 +36,10 @@ pub struct Activity {
 /// A running operation of Incus.
 #[derive(Debug, Default)]
 pub struct Task {
-    /// A verb such as "stop", and the name of its instance.
+    /// A verb such as "stop", and the name of the instance that the operation acts on.
     pub action: Option<(&'static str, String)>,
     pub since: Option<Moment>,
-    /// In the words of Incus.
+    /// The progress text that Incus reports.
     pub progress: Option<String>,
 }
 
@@ -157,7 +158,7 @@ pub(super) fn for_workloads(inputs: &Inputs<'_>) -> Wait {
         return Wait::new(format!("the stop of {}", workload.name));
     }
     let mut slots = slot::all(inputs);
-    // An outdated replica waits for the one that is being replaced.
+    // Sort outdated replicas last: they only wait for the replica that is being replaced.
     slots.sort_by_key(|(_, slot)| matches!(slot, Slot::Outdated(_)));
     slots
         .iter()

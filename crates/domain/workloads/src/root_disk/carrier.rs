@@ -1,4 +1,5 @@
-//! Turns a workload into the carrier of its disk, and a carrier into a workload.
+//! Computes the settings that turn a workload into a carrier, and a carrier back into a workload. A carrier is an Incus
+//! instance that can't boot, and only holds a kept root disk or a copy of one.
 
 use std::collections::BTreeMap;
 
@@ -14,8 +15,8 @@ use serde::{Deserialize, Serialize};
 use super::{Machine, Settings};
 use crate::render::autostart::AUTOSTART;
 
-/// The keys that an instance has for as long as it has the name of a workload. A rollout or a restore test then
-/// recognises it after an interruption.
+/// The config keys that an instance keeps for as long as it has a workload's name. They let a rollout or a restore test
+/// recognise the instance after an interruption.
 pub const WORKLOAD_KEYS: [&str; 6] = [
     Scratch::KEY,
     key::APP,
@@ -27,7 +28,8 @@ pub const WORKLOAD_KEYS: [&str; 6] = [
 
 const DESCRIPTION: &str = "homelab stores a root disk in this instance. It must not run.";
 
-/// The beginnings of the keys that describe the content of the disk. A change of the firmware's keys erases its variables.
+/// The prefixes of the config keys that describe the disk's content. The firmware keys are included, because changing
+/// them erases the firmware's variables.
 const DISK_KEYS: [&str; 9] = [
     "image.",
     "security.csm",
@@ -40,7 +42,8 @@ const DISK_KEYS: [&str; 9] = [
     "volatile.vm.rtc_",
 ];
 
-/// Incus changes these keys at each copy and rename. The guest would then set itself up again, with new SSH host keys.
+/// Incus changes these keys at each copy and rename, so we save and restore them. Otherwise the guest would initialize
+/// itself again, with new SSH host keys.
 const FIRST_BOOT_KEYS: [&str; 2] = ["volatile.cloud-init.instance-id", "volatile.apply_template"];
 
 #[derive(Default, Serialize, Deserialize)]
@@ -66,7 +69,7 @@ impl Machine {
     pub fn carrier(&self) -> Settings {
         let mut config = self.expanded_config.clone();
         config.retain(|key, _| DISK_KEYS.iter().any(|start| key.starts_with(start)));
-        // Incus has no key that forbids a start.
+        // Incus has no key that forbids a start, so add a setting that makes every start fail.
         let blocker = match self.kind {
             Kind::Container => ("raw.lxc", "lxc.hook.pre-start = /bin/false"),
             Kind::Vm => ("raw.qemu", "-homelab-stores-a-disk-here"),
@@ -90,7 +93,8 @@ impl Machine {
         }
     }
 
-    /// Returns the settings with which a replaced workload of `app` keeps only its disk, for a person to look at.
+    /// Returns the settings that reduce a replaced workload of `app` to its root disk, so that a user can inspect the
+    /// disk.
     pub fn rescue(&self, app: &str) -> Settings {
         let mut new = self.carrier();
         new.config
@@ -129,15 +133,17 @@ impl Machine {
         })
     }
 
-    /// Returns the settings that turn this carrier into the workload `wanted`. [`Self::identity_keys`] come afterwards.
+    /// Returns the settings that turn this carrier into the workload `wanted`. The caller applies
+    /// [`Self::identity_keys`] afterwards.
     pub fn attached(&self, wanted: Settings) -> Settings {
         let mut new = self.with_disk(wanted);
         self.retain_keys(&mut new, &[IDENTITY]);
         new
     }
 
-    /// Returns the change of keys after which the guest finds the machine that it knows. The disk of another app gets
-    /// new MAC addresses instead, and with any new address cloud-init must configure the network again.
+    /// Returns the config changes that restore the saved MAC addresses and cloud-init keys, so that the guest sees the
+    /// same machine as before. A disk from another app gets new MAC addresses instead. If any address is new,
+    /// cloud-init must configure the network again.
     pub fn identity_keys(&self) -> Config {
         let (saved, mut keys) = (
             self.identity(),

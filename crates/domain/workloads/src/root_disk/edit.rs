@@ -1,4 +1,4 @@
-//! Changes the settings of a kept workload, and takes the change back.
+//! Computes the settings that edit a workload with a kept root disk in place, and those that revert the edit.
 //!
 //! The request that writes the new settings also saves the previous ones, so any later process can revert it.
 
@@ -68,7 +68,8 @@ impl Machine {
                 .filter(|(name, device)| is_live_device(name, device)),
         );
         let new = self.in_place(new);
-        // A guest may not recover from bad settings by itself. A new health check alone has done it no harm.
+        // A revert must restart the guest, which may not recover from bad settings by itself. That is unnecessary if
+        // only our own keys have changed, as for a new health check.
         let restarts =
             without_own_keys(new.clone()) != without_own_keys(self.in_place(self.own.clone()));
         self.with_previous(new, Vec::new(), restarts)
@@ -96,7 +97,7 @@ impl Machine {
         new.config.extend(marks());
         new.description.clone_from(&self.own.description);
         self.retain_keys(&mut new, &[key::ADOPTED, key::IMAGE]);
-        // A failover relies on these keys, so only the agent gives the autostart back.
+        // Preserve these keys, because a failover relies on them. Only the agent turns autostart back on.
         if self.own.config.contains_key(AUTOSTART_KEY) {
             self.retain_keys(&mut new, &[AUTOSTART, AUTOSTART_KEY]);
         }
@@ -112,7 +113,8 @@ impl Machine {
         new.config.insert(PREVIOUS.to_owned(), previous);
         new.config
             .extend(restarts.then(|| (REVERT_RESTARTS.to_owned(), "true".to_owned())));
-        // An edit that runs twice must not save its own settings.
+        // Keep the settings that were saved first, so that a retried edit doesn't save its own result as the previous
+        // state.
         self.retain_keys(&mut new, &[PREVIOUS, REVERT_RESTARTS]);
         new
     }

@@ -1,4 +1,5 @@
-//! Judges the trial of a running candidate by its health checks.
+//! Decides from the health checks whether a running candidate (a new workload) has passed its trial, has failed it, or
+//! needs more time.
 
 use domain_fleet::observation::{Probe, Workload};
 

@@ -1,4 +1,4 @@
-//! The cluster as a move, a restore or a copy sees it.
+//! Defines `Site`: the cluster state that a move, a restore or a copy reads for one unit, which is an app or a stack.
 
 pub mod volumes;
 
@@ -102,7 +102,7 @@ impl Site {
         self.fleet.stack(name)?.spec.as_ref()
     }
 
-    /// Returns the unit's workloads, except those that wait for their deletion.
+    /// Returns the unit's workloads, except those that are pending deletion.
     pub fn workloads(&self) -> impl Iterator<Item = &Workload> {
         self.apps.iter().flat_map(|(app, observation)| {
             let rollout_record = self

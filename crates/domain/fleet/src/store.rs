@@ -1,4 +1,5 @@
-//! A snapshot of the records in the fleet project.
+//! Defines `Fleet`, a snapshot of all records in the fleet project: the Incus project whose profiles store the desired
+//! state and our own records.
 
 pub mod entry;
 pub mod failed_output;
@@ -97,16 +98,16 @@ pub struct Fleet {
     pub fences: BTreeMap<String, FenceRecord>,
     /// The sanlock leases of the members, by member name.
     pub leases: BTreeMap<String, LeaseRecord>,
-    /// The highest record of each network lease, with its epoch.
+    /// The latest record of each network lease, with its epoch.
     pub holders: BTreeMap<Unit, (u64, crate::store::network_lease::HolderRecord)>,
-    /// What each member's agent says about its network leases, by member name.
+    /// What each member's agent reports about its network leases, by member name.
     pub lease_members: BTreeMap<String, crate::store::network_lease::LeaseMember>,
     /// The progress of the joins that the agent makes, by member name.
     pub joins: BTreeMap<String, JoinRecord>,
     /// The rolling reboot, with the number of its record.
     pub reboot: Option<(u64, RebootRecord)>,
     pub shutdown: Option<crate::store::shutdown::ShutdownRecord>,
-    /// What the receiver of notifications has been told.
+    /// The notifications that were already sent.
     pub notifications: Option<crate::store::notify::NotifyRecord>,
     /// The lookups of the images with `track = "auto"`.
     pub lookups: crate::store::lookup::LookupRecord,
@@ -114,11 +115,12 @@ pub struct Fleet {
     pub updates: BTreeMap<String, crate::store::update::UpdateRecord>,
     /// The records of `homelabctl sync`, by the name of the sync.
     pub syncs: BTreeMap<String, crate::store::sync::SyncRecord>,
-    /// The units that an apply creates stopped.
+    /// The units whose apps an apply must create in the stopped state.
     pub first_stops: BTreeMap<Unit, first_stop::FirstStop>,
-    /// The backups that an agent has begun, and not ended.
+    /// The backups that an agent has started but not finished.
     pub uploads: BTreeMap<Unit, crate::store::upload::Upload>,
-    /// The number of the last record of each move, reboot, job's runs and unit's data, also if it is unreadable or marks an end.
+    /// The highest record number for each move, reboot, job's runs and unit's data. Unreadable records and end markers
+    /// count too.
     pub record_numbers: BTreeMap<(entry::Kind, String), u64>,
     pub unreadable: Vec<unreadable::Unreadable>,
     /// A finding for each app and job whose highest revision can't be parsed.
@@ -193,7 +195,7 @@ impl Fleet {
         spec.map_or_else(|| Unit::App(app.to_owned()), Unit::of)
     }
 
-    /// Fills in the fields that follow from other records. Call this after parsing.
+    /// Fills in the fields that are derived from other records. Call this after parsing.
     fn link_records(&mut self) {
         self.mark_workloads();
         self.mark_stopped_networks();
@@ -239,7 +241,7 @@ pub struct AppRecord {
     pub status: Option<AppStatus>,
     pub failed_output: Option<Box<crate::store::failed_output::FailedOutput>>,
     pub pull: Option<Box<pull::PullRecord>>,
-    /// Whether Incus must not start the app's workloads at a boot. It follows from the records of the app's unit.
+    /// Whether Incus must not start the app's workloads at a boot. Derived from the records of the app's unit.
     pub forbids_autostart: bool,
     /// Whether a person has stopped the app whose network this app uses.
     pub is_network_stopped: bool,

@@ -1,20 +1,22 @@
-//! The config keys of a workload whose root disk is kept.
+//! Defines and parses the config keys of a workload whose root disk is kept. While no workload uses such a disk, it
+//! belongs to a *carrier*, an instance that can't boot.
 
 use domain_spec::app::root_disk::RESTART_HASH;
 use serde::{Deserialize, Serialize};
 
 use crate::volume_config::Config;
 
-/// Marks the workload. It also has Incus's delete protection.
+/// Marks a workload whose root disk is kept. Such a workload also has Incus's delete protection.
 pub const KEPT: &str = "user.homelab-ops.root-disk";
 
 /// The settings from before an edit that has not passed its trial yet, as JSON.
 pub const PREVIOUS: &str = "user.homelab-ops.previous-settings";
 
-/// Marks an edit that only a restart takes back.
+/// Marks an edit that needs a restart to be reverted.
 pub const REVERT_RESTARTS: &str = "user.homelab-ops.revert-restarts";
 
-/// What a guest recognises its machine by, as JSON. An instance has this key while no workload uses its disk.
+/// The values by which the guest identifies its machine, as JSON. An instance has this key while no workload uses its
+/// disk.
 pub const IDENTITY: &str = "user.homelab-ops.identity";
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,4 +1,4 @@
-//! The volumes of a unit: those that it declares, and those that exist.
+//! Lists the volumes of an app or a stack: those that it declares, and those that exist.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +21,8 @@ pub struct DeclaredVolume {
 }
 
 impl DeclaredVolume {
-    /// An app that once had several replicas keeps the name with an ordinal.
+    /// Whether this volume may have the name `name`. An app that once had several replicas keeps the name that contains
+    /// an ordinal.
     pub fn has_name(&self, name: &str) -> bool {
         let keys = self
             .new
@@ -37,7 +38,7 @@ impl Fleet {
     /// Whether a restore takes an app back to its last good declaration, because its rollout has failed or is unfinished.
     pub fn reverts(&self, app: &str) -> bool {
         match self.apps.get(app) {
-            // A lock hides how the last rollout has ended.
+            // The lock revision hides how the last rollout ended, so read that from the restore's record.
             Some(record) if record.is_locked() => {
                 let restore = self
                     .moves
@@ -164,8 +165,8 @@ impl Site {
         volumes
     }
 
-    /// Returns the member whose volumes belong to a stack. A move changes the stack's entry only after it has switched all
-    /// volumes. So if the old member or its volumes are lost meanwhile, the move knows where the data is.
+    /// Returns the member that has a stack's volumes. A move updates the stack's entry only after it has switched all
+    /// volumes. If the old member or its volumes are lost before that, the member comes from the move's record instead.
     fn member_of_stack(&self, unit: &Unit) -> Option<&str> {
         let member = self.stack(unit)?.member.as_deref()?;
         let is_removed = self.members.iter().all(|one| one.name != member);
@@ -178,7 +179,7 @@ impl Site {
         }
     }
 
-    /// Returns why a snapshot would be incomplete: a declared volume doesn't exist, or is outdated.
+    /// Fails if a snapshot would be incomplete, because a declared volume doesn't exist or is outdated.
     pub fn check_complete(&self, unit: &Unit) -> Result<(), String> {
         self.fleet.check_not_outdated(unit, &self.volumes)?;
         let live = self.data_volumes(unit);
@@ -221,7 +222,7 @@ impl Site {
             .collect()
     }
 
-    /// Returns the keys that a live volume lacks, because an earlier release or declaration has created it.
+    /// Returns the config keys that a live volume lacks, because an earlier release or declaration created it.
     pub fn missing_keys(&self, volume: &StoredVolume) -> Vec<(String, String)> {
         let path = || {
             let spec = self.fleet.settled_spec(volume.config.get(key::APP)?)?;

@@ -107,7 +107,8 @@ impl Kind {
     }
 }
 
-/// A declaration that an [`Entry`] can hold. It refuses unknown fields, so that no release executes only a part of it.
+/// A declaration that an [`Entry`] can hold. Parsing rejects unknown fields, so that an older release never executes
+/// only a part of it.
 pub trait Document: Serialize + DeserializeOwned {
     const KIND: Kind;
 }

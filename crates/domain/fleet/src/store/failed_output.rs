@@ -1,4 +1,5 @@
-//! The last output of an app's failed workload. The rollout deletes that workload, and Incus then serves none of its logs.
+//! Stores the last output of an app's failed workload. The rollout deletes that workload, and its logs in Incus go with
+//! it.
 
 use domain_spec::app::AppSpec;
 use domain_spec::app::place::Place;
@@ -28,7 +29,7 @@ impl Record for FailedOutput {
 }
 
 impl FailedOutput {
-    /// Keeps as much of `text` as a job would.
+    /// Truncates `text` to the same limit as a job's output.
     pub fn new(workload: &str, at: Moment, text: &str) -> Self {
         let Output {
             text, is_truncated, ..

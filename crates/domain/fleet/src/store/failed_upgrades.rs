@@ -1,4 +1,5 @@
-//! Keeps the snapshot before a failed upgrade, until that app runs another image. The damage may show only weeks later.
+//! Keeps the snapshot from before a failed upgrade until the app runs another image, because the damage may show only
+//! weeks later.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,7 +9,8 @@ use crate::store::Fleet;
 use crate::store::record::{IfUnreadable, Record, UnknownFields};
 use crate::unit::Unit;
 
-/// Of further failures in a row, the first and the latest ones keep their snapshots.
+/// The most snapshots to keep. After more failures in a row, those of the first failure and of the latest ones are
+/// kept.
 const MAX_SNAPSHOTS: usize = 3;
 
 /// The profile `failed-upgrades.<app>`. It is written before a failed upgrade is replaced.
@@ -24,7 +26,7 @@ pub struct FailedUpgrades {
 impl Record for FailedUpgrades {
     const PROFILE: &'static str = "failed-upgrades";
     const KEY: &'static str = "user.homelab-ops.failed-upgrades";
-    /// Without it, the snapshots that it lists would expire.
+    /// Without this record, the snapshots that it lists would expire.
     const IF_UNREADABLE: IfUnreadable = IfUnreadable::BlockUnit;
     type Subject = str;
 }
@@ -41,7 +43,7 @@ impl FailedUpgrades {
     }
 }
 
-/// Returns the snapshots before the failed or unfinished upgrades of the image that an app still has, oldest first.
+/// Returns the snapshots taken before failed or unfinished upgrades from the app's current image, oldest first.
 pub fn snapshots<'a>(fleet: &'a Fleet, app: &str) -> Vec<&'a Point> {
     let (Some(data), Some(good)) = (fleet.data_of(&fleet.unit_of(app)), fleet.settled_spec(app))
     else {

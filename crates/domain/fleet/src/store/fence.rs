@@ -1,4 +1,4 @@
-//! The record that confirms that a member is off.
+//! Defines the fence record, which confirms that a member is off. A member with such a record is called *fenced*.
 
 use std::collections::BTreeMap;
 
@@ -9,11 +9,11 @@ use crate::store::Fleet;
 use crate::store::record::{IfUnreadable, Record};
 use crate::view::FleetView;
 
-/// The author of a [`FenceRecord`] that follows from a dead lease.
+/// The author of a [`FenceRecord`] that was written because the member's sanlock lease is dead.
 pub const SANLOCK: &str = "sanlock";
 
-/// Returns the `outages` for which a person has confirmed that the member is off. A dead lease only shows that the
-/// member has lost a disk.
+/// Returns the `outages` for which a user has confirmed that the member is off. A dead sanlock lease doesn't count: it
+/// only shows that the member has lost access to a disk.
 pub fn confirmations(
     fleet: &Fleet,
     outages: &BTreeMap<String, String>,
@@ -44,7 +44,7 @@ pub struct FenceRecord {
 impl Record for FenceRecord {
     const PROFILE: &'static str = "fence";
     const KEY: &'static str = "user.homelab-ops.fence";
-    /// Without it, the member is not fenced, and nothing fails over.
+    /// Without this record, the member is not fenced, and nothing fails over.
     const IF_UNREADABLE: IfUnreadable = IfUnreadable::Report;
     type Subject = str;
 }

@@ -21,13 +21,13 @@ pub struct FirstStop {
 impl Record for FirstStop {
     const PROFILE: &'static str = "first-stop";
     const KEY: &'static str = "user.homelab-ops.first-stop";
-    /// Without it, an app would open its ports with no data, and perhaps with no password.
+    /// If this record were ignored, an app would open its ports with no data, and perhaps with no password.
     const IF_UNREADABLE: IfUnreadable = IfUnreadable::BlockUnit;
     type Subject = Unit;
 }
 
 impl Fleet {
-    /// Returns why `unit` can't be stopped ahead of its first apply.
+    /// Checks that `unit` can be marked as stopped before its first apply.
     pub fn check_first_stop(&self, unit: &Unit) -> Result<(), String> {
         let name = unit.name();
         domain_spec::value::name::check_name(name).map_err(|error| {
@@ -46,7 +46,8 @@ impl Fleet {
         Ok(())
     }
 
-    /// Returns the stop with which an app is created. Adopted instances have run already.
+    /// Returns the stop to store when an app is created. An app that adopts instances gets none, because they have run
+    /// already.
     pub fn first_stop(&self, spec: &AppSpec) -> Option<Stopped> {
         let own = self.first_stops.get(&Unit::App(spec.name.clone()));
         let stop = own.or_else(|| self.first_stops.get(&Unit::of(spec)))?;
@@ -62,7 +63,7 @@ impl Fleet {
         let waits = |app: &String| {
             let record = &self.apps[app];
             let first = record.spec().and_then(|spec| self.first_stop(spec));
-            // An app that has run has a stop of its own, with another time.
+            // An app that has run and was stopped later has a different stop time.
             first
                 .zip(record.stopped())
                 .is_some_and(|(first, own)| first.since == own.since)
@@ -80,7 +81,7 @@ impl Fleet {
         units.any(|unit| self.first_stops.contains_key(&unit))
     }
 
-    /// Returns a note for each unit that no apply has created yet. It shows a mistyped name.
+    /// Returns a note for each first stop whose unit no apply has created yet. This reveals a mistyped name.
     pub fn first_stop_notes(&self) -> impl Iterator<Item = Finding> {
         let all = self.first_stops.iter();
         all.filter(|(unit, _)| unit.apps(self).is_empty())

@@ -35,7 +35,7 @@ pub struct Event {
 
 impl Record for Event {
     const PROFILE: &'static str = "history";
-    /// Each event has its own key, which begins like this.
+    /// The key prefix. Each event has its own key.
     const KEY: &'static str = "user.homelab-ops.event.";
     const IF_UNREADABLE: IfUnreadable = IfUnreadable::Ignore;
     type Subject = ();
@@ -55,7 +55,7 @@ pub enum EventKind {
     Reboot,
     Restore,
     Failover,
-    /// An automatic update has ended, or was taken back.
+    /// An automatic update has ended, or was reverted.
     Update,
     /// A standby copy or a backup works again.
     Backup,
@@ -98,7 +98,8 @@ impl Author {
 }
 
 impl Event {
-    /// Returns the key that stores this event. The keys sort by time, and `writer` tells equal times apart.
+    /// Returns the config key that stores this event. The keys sort by time, and `writer` keeps keys with equal times
+    /// distinct.
     pub fn encode(&self, writer: &str) -> Result<Keys, EncodeError> {
         encode_key(&format!("{}{:015}-{writer}", Self::KEY, self.at.0), self)
     }

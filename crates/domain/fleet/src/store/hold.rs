@@ -36,7 +36,7 @@ pub struct Hold {
 impl Record for Hold {
     const PROFILE: &'static str = "act";
     const KEY: &'static str = "user.homelab-ops.hold";
-    /// A hold that names no app is for all apps.
+    /// An unreadable hold blocks its app's unit, or all apps if it names none.
     const IF_UNREADABLE: IfUnreadable = IfUnreadable::BlockUnit;
     type Subject = str;
 
@@ -77,7 +77,7 @@ impl Hold {
         !self.is_expired(now) && self.app.as_deref().is_none_or(|held| held == app)
     }
 
-    /// `subject` names the app or the job.
+    /// Returns the status note for this hold. `subject` names the app or the job.
     pub fn note(&self, subject: &str) -> Finding {
         let target = self.app.as_deref().unwrap_or("--all");
         Finding {

@@ -1,6 +1,7 @@
-//! Members with `wait = false` whose machines were not ready during the apply. The agent joins them later.
+//! Tracks pending members: those with `wait = false` whose machines were not ready during the apply. The agent joins
+//! them later.
 //!
-//! Such a member has an entry with `resume_info` that is not applied yet. The agent shows its progress in a
+//! Such a member has an entry with `resume_info` that is not applied yet. The agent reports its progress in a
 //! [`JoinRecord`].
 
 use core::time::Duration;
@@ -16,7 +17,7 @@ use crate::report::object::Object;
 use crate::store::Fleet;
 use crate::store::record::{IfUnreadable, Record, UnknownFields};
 
-/// How long the declared address must be silent before the agent searches the subnet.
+/// How long the declared address must be unreachable before the agent searches the subnet.
 const SEARCH_DELAY: Duration = Duration::from_secs(5 * 60);
 
 /// The state of a machine that doesn't answer.
@@ -52,7 +53,7 @@ impl JoinRecord {
         self.state == WAITING_FOR_HOST && now.since(self.since) >= SEARCH_DELAY
     }
 
-    /// Whether only a person can end this state.
+    /// Whether the join needs a user's action to continue.
     pub fn is_refusal(&self) -> bool {
         matches!(self.state.as_str(), "suspect" | "refused")
     }

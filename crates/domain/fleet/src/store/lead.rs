@@ -33,7 +33,7 @@ pub struct LeadRecord {
 impl Record for LeadRecord {
     const PROFILE: &'static str = Kind::Lead.prefix();
     const KEY: &'static str = "user.homelab-ops.lead";
-    /// An agent then claims the next number, which fences the one that has acted.
+    /// If the record is unreadable, an agent claims the next revision, which fences the previous acting agent.
     const IF_UNREADABLE: IfUnreadable = IfUnreadable::Ignore;
     type Subject = ();
 }

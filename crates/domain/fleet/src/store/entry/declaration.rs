@@ -1,11 +1,11 @@
-//! The attributes of a resource as the user wrote them.
+//! Stores the attributes of a resource as the user wrote them.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
 
-/// A JSON document that stays text. Every pass of the agent reads two for each app and needs neither, and parsed they
-/// take about ten times the memory.
+/// A JSON document that is kept as unparsed text. Every pass of the agent loads two per app and uses neither. Parsed,
+/// they would take about ten times the memory.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Declaration(Box<RawValue>);

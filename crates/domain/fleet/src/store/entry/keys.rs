@@ -1,4 +1,4 @@
-//! The config keys that store an entry and its secrets.
+//! Encodes and decodes an entry (one revision of the desired state) and its secrets as config keys of an Incus profile.
 
 use domain_spec::agent::receiver::Receiver;
 use domain_spec::app::secret::Secrets;
@@ -23,10 +23,11 @@ const JOINER_KEY: &str = "user.homelab-ops.joiner-key";
 const RECEIVER: &str = "user.homelab-ops.receiver";
 const SECRET: &str = "user.homelab-ops.secret";
 
-/// The executor of a stopped app.
+/// The value of the executor key for a stopped app.
 const STOPPED: &str = "stopped";
 
-/// Converts times from and to RFC 3339. The caller provides this, because libraries for dates can read the clock.
+/// Converts times from and to RFC 3339. The caller supplies the functions, so that this crate needs no date library,
+/// which could read the clock.
 #[derive(Debug, Clone, Copy)]
 pub struct TimeFormat {
     pub parse: fn(&str) -> Option<Moment>,
@@ -34,7 +35,8 @@ pub struct TimeFormat {
 }
 
 impl<D: Document> Entry<D> {
-    /// Reads the revision in a profile. If its declaration or its handover is unreadable, the entry has the error instead.
+    /// Parses the revision in a profile. If its spec or its `resume_info` is unreadable, the entry has the error in
+    /// `unread` instead of a spec.
     pub fn decode(revision: u64, keys: &Keys, time: TimeFormat) -> Self {
         let keys = &*migrate::entry(keys);
         let text = |key: &str| keys.get(key).map(String::as_str);
@@ -46,7 +48,8 @@ impl<D: Document> Entry<D> {
         let (spec, unread) = match (decode_key(keys, SPEC), &resume_info) {
             (Ok(spec), Ok(_)) => (Some(spec), None),
             (Err(reason), _) => (None, Some(reason)),
-            // Without its pools and settings, a repair could replace a workload in another pool.
+            // `resume_info` has the pools and settings. Without them, a repair could recreate a workload in another
+            // pool.
             (_, Err(reason)) => (None, Some(format!("{HANDOVER}: {reason}"))),
         };
         let resume_info = resume_info.ok().flatten();
@@ -59,7 +62,7 @@ impl<D: Document> Entry<D> {
             applied,
             executor: match text(EXECUTOR) {
                 Some("provider") | None => Executor::Provider,
-                // The key is unreadable if the pending spec is.
+                // `resume_info` is missing if its pending spec can't be parsed.
                 Some(STOPPED) if resume_info.is_some() => Executor::Provider,
                 Some("move") => Executor::Move,
                 Some(_) => Executor::Agent,
@@ -145,8 +148,8 @@ pub(crate) fn read_secrets(keys: &Keys) -> Option<Secrets> {
     Secrets::from_stored(keys.get(SECRET)?)
 }
 
-/// An applied revision doesn't need its `last_good`. That spec may still have a later release's setting, which the user
-/// has removed in order to return to this release.
+/// Parses `resume_info`. If that fails for an applied revision, retries without `last_good`, which such a revision
+/// doesn't need. That spec may still have a later release's setting, which the user has removed in order to downgrade.
 fn read_resume_info(keys: &Keys, is_applied: bool) -> Result<Option<ResumeInfo>, String> {
     if keys.get(HANDOVER).is_none_or(String::is_empty) {
         return Ok(None);

@@ -1,4 +1,4 @@
-//! The requests to move workloads, which a revision stores.
+//! Defines relocations: requests to move workloads to another member, stored in a revision of the app.
 
 use std::collections::BTreeMap;
 
@@ -37,7 +37,7 @@ impl Relocation {
     }
 }
 
-/// Whether a relocation takes the instance itself along. Otherwise a new generation replaces it.
+/// Whether a relocation migrates the instance itself. Otherwise a new generation replaces it.
 pub fn migrates(spec: &AppSpec, workload: &Workload) -> bool {
     spec.keeps_root_disk() || spec.live_migration && workload.spec == spec.hash()
 }
@@ -48,7 +48,7 @@ impl AppRecord {
         self.continued(self.rollout_record.clone())
     }
 
-    /// Makes `work` a record of the highest revision. Until that revision is rolled out, its relocations apply.
+    /// Updates `rollout_record` to the highest revision. The relocations of that revision apply until it is rolled out.
     pub fn continued(&self, mut rollout_record: RolloutRecord) -> RolloutRecord {
         if self.progress() != Progress::Done || rollout_record.revision != self.revision() {
             let unfinished = self

@@ -1,4 +1,5 @@
-//! The stop and the restarts that a revision stores.
+//! Defines how a revision of an app stores a user's stop and restart requests, and defers changes while the app is
+//! stopped.
 
 use std::collections::BTreeMap;
 
@@ -12,14 +13,15 @@ use crate::store::rollout_record::RolloutRecord;
 use crate::store::{AppRecord, Fleet};
 use crate::unit::Unit;
 
-/// The workloads to restart, each with the start time of the run that must end.
+/// The workloads to restart, each with its start time when the restart was requested.
 pub type RestartRequests = BTreeMap<String, String>;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stopped {
     pub by: String,
     pub since: Moment,
-    /// The spec that a start rolls out. Its `placement` is the declared one, whatever has moved the app.
+    /// The deferred spec, which the next start rolls out. Its `placement` is the declared one, even if the app has
+    /// moved.
     pub pending: Option<AppSpec>,
 }
 
@@ -37,7 +39,8 @@ impl Stopped {
         .since(self.since)
     }
 
-    /// Returns what an apply of `new` publishes instead. Only the protection of the data changes at once.
+    /// Returns what an apply of `new` publishes while the app is stopped. Only data protection changes at once, and the
+    /// rest is deferred.
     pub fn defer(&self, current: &AppSpec, new: AppSpec, declared: &AppSpec) -> (AppSpec, Self) {
         let mut current = current.clone();
         if new.stack == current.stack {
@@ -70,7 +73,7 @@ impl AppRecord {
         self.stopped()?.pending.as_ref()
     }
 
-    /// Returns the spec of the last apply, also if it waits for a start.
+    /// Returns the spec of the last apply, even if it is deferred until the next start.
     pub fn declared(&self) -> Option<AppSpec> {
         let current = self.spec()?;
         Some(self.pending().map_or_else(
@@ -81,7 +84,7 @@ impl AppRecord {
 }
 
 impl Fleet {
-    /// Returns what a move or a restore of `unit` means for its stopped apps.
+    /// Returns the notice that a move or a restore of `unit` leaves its stopped apps stopped, if it has any.
     pub fn stopped_notice(&self, unit: &Unit) -> Option<String> {
         let mut stopped = unit.apps(self);
         stopped.retain(|app| self.apps[app].stopped().is_some());
@@ -93,13 +96,15 @@ impl Fleet {
         })
     }
 
-    /// Returns why a move or a restore could not start the running apps of a stack. An app may need all earlier ones.
+    /// Fails if a move or a restore could not start the running apps of a stack, because an earlier app is stopped. An
+    /// app may depend on all earlier ones.
     pub fn check_can_start(&self, unit: &Unit) -> Result<(), String> {
         let (mut apps, is_stopped) = (unit.apps(self).into_iter(), |app: &String| {
             self.apps[app].stopped().is_some()
         });
         match apps.find(is_stopped).zip(apps.find(|app| !is_stopped(app))) {
-            // An unfinished move refuses both commands, and a restore may be its only way out.
+            // Pass during an unfinished move: it blocks both suggested commands, and a restore may be the only way to
+            // recover.
             Some((stopped, running)) if !self.moves.contains_key(unit) => Err(format!(
                 "app {running} may not start while app {stopped} is stopped. First run `homelabctl stop --stack {}`, or `homelabctl start {stopped}`",
                 unit.name()

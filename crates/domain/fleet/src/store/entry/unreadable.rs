@@ -1,4 +1,5 @@
-//! The revisions of apps and jobs that this release can't parse, and how a user gets past a damaged one.
+//! Reports the revisions of apps and jobs that this release can't parse, with instructions to recover from a damaged
+//! one.
 
 use super::{Entry, Kind, RevisionName, keys};
 use crate::report::Finding;
@@ -9,7 +10,7 @@ use crate::store::unreadable::UPGRADE_ADVICE;
 /// A numbered profile: its parsed name, its name and its keys.
 pub(crate) type Revision<'a> = (RevisionName, &'a str, &'a Keys);
 
-/// Returns a finding if the first of `revisions` is unreadable. They are all those of one entry, highest first.
+/// Returns a finding if the highest revision is unreadable. `revisions` has all revisions of one entry, highest first.
 pub(crate) fn finding(fleet: &Fleet, project: &str, revisions: &[Revision<'_>]) -> Option<Finding> {
     let ((profile, _, highest), lower) = revisions.split_first()?;
     let name = &profile.name;
@@ -19,7 +20,8 @@ pub(crate) fn finding(fleet: &Fleet, project: &str, revisions: &[Revision<'_>]) 
         _ => return None,
     };
     let delete = |one: &RevisionName| format!("`incus profile delete {one} --project {project}`");
-    // Lowest first. If the tombstone of an earlier app became the highest revision, the agent would destroy this app.
+    // Delete the lowest first. If the tombstone of an earlier app became the highest revision, the agent would destroy
+    // this app.
     let all = Vec::from_iter(revisions.iter().rev().map(|(one, ..)| delete(one))).join(", then ");
     let mut steps = match (lower.first(), profile.kind) {
         (Some((.., before)), _) if keys::continues(highest, before) => format!(
@@ -44,7 +46,7 @@ pub(crate) fn finding(fleet: &Fleet, project: &str, revisions: &[Revision<'_>]) 
     })
 }
 
-/// A tombstone needs no declaration.
+/// Returns the entry's parse error. A tombstone needs no declaration, so its error is ignored.
 fn parse_error<D>(entry: &Entry<D>) -> Option<String> {
     entry.unread.clone().filter(|_| entry.deleted.is_none())
 }

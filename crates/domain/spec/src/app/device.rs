@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use crate::app::{AppSpec, Kind};
 use crate::value::issue::Step;
 
-/// The types of devices that can be equal on several members. A disk or a TPM has the data of one member.
+/// The types of devices that can be interchangeable between members. A disk or a TPM can't, because it holds data.
 pub(crate) const HARDWARE_TYPES: [&str; 5] = ["gpu", "usb", "pci", "unix-char", "unix-hotplug"];
 
 /// The prefixes of device names for mounts and tmpfs. Volume names have no `_`, so no volume's device starts like this.
@@ -84,7 +84,7 @@ pub fn attach_to_bridge(nic: &mut BTreeMap<String, String>, name: &str) {
     nic.insert("network".to_owned(), name.to_owned());
 }
 
-/// Splits the `source` of a disk with a pool into the volume, and the mounted folder in it.
+/// Splits the `source` of a disk device that has a pool into the volume's name and the optional folder in that volume.
 pub fn split_source(source: &str) -> (&str, Option<&str>) {
     source
         .split_once('/')

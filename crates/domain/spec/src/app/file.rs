@@ -1,4 +1,5 @@
-//! Files that a workload gets before it starts.
+//! The declared files that are written into a workload before it starts, and the checks of their secrets and total
+//! size.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -97,7 +98,8 @@ pub fn check_secrets(spec: &AppSpec, secrets: &Secrets) -> Vec<Issue> {
     issues
 }
 
-/// Leaves the name out, because a user may have typed the content there.
+/// Returns the issue for a file whose `secret` names no secret. It doesn't quote the name, because the user may have
+/// typed the secret's value there.
 pub(crate) fn missing_secret(path: &str) -> Issue {
     let mut at = element("files", path);
     at.push(Step::Attribute("secret"));

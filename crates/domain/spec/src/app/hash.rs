@@ -52,7 +52,8 @@ impl AppSpec {
             protection: _,
             devices_everywhere: _,
         } = self;
-        // The image of a kept root disk counts only at the creation.
+        // The image is not hashed for an app that keeps its root disk, because the image is used only to create that
+        // disk.
         let image = root_disk.is_none().then(|| hashed_image(image));
         let required = (r#type, image, workload, hashed_health(health));
         let optional = Optional {
@@ -86,7 +87,7 @@ impl AppSpec {
     }
 
     /// Returns the hash without what can change in a running workload: the sizes of volumes, and the content and the
-    /// commands of files that reload.
+    /// `reload` action of each file that has one.
     pub fn unsized_hash(&self) -> String {
         let mut spec = self.clone();
         spec.volumes
@@ -165,7 +166,7 @@ fn hashed_health(health: &Health) -> Health {
         healthy_deadline,
         interval: _,
         on_failure: _,
-        // A router can give the same workload another address.
+        // `address` is not hashed, because a router can give the same workload another address.
         address: _,
         is_implied: _,
     } = health.declared();

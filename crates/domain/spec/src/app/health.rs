@@ -6,17 +6,18 @@ use std::net::Ipv4Addr;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The default time that a candidate must stay healthy before it is promoted.
+/// The default time that a new workload must stay healthy before it gets the traffic.
 pub const MIN_HEALTHY_TIME: Duration = Duration::from_secs(30);
-/// The default deadline by which a candidate must have been healthy for `min_healthy_time`.
+/// The default deadline by which a new workload must have been healthy for `min_healthy_time`.
 pub const HEALTHY_DEADLINE: Duration = Duration::from_secs(600);
 /// The default timeout of a health command, and the fixed timeout of HTTP and TCP checks.
 pub const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The lowest `interval`.
+/// The minimum value of `interval`.
 pub(crate) const MIN_INTERVAL: Duration = Duration::from_secs(1);
 
-/// When the restarts end under the default deadline, so that a wrong setting doesn't cost the user ten minutes.
+/// Caps the time for which a workload that keeps exiting is restarted, if `healthy_deadline` has its default. Otherwise
+/// the user would wait ten minutes to learn of a wrong setting.
 const DEFAULT_RESTART_TIME: Duration = Duration::from_secs(120);
 
 /// The conditions under which a workload counts as healthy.
@@ -62,7 +63,8 @@ impl Default for Health {
 }
 
 impl Health {
-    /// Returns the settings as the user has declared them.
+    /// Returns the settings as the user declared them, without a check that the provider took from the image's
+    /// HEALTHCHECK.
     #[must_use]
     pub fn declared(&self) -> Self {
         let mut health = self.clone();

@@ -14,7 +14,7 @@ pub const IMAGE: &str = "user.homelab-ops.image";
 pub const SPEC: &str = "user.homelab-ops.spec";
 /// The spec's [`unsized_hash`](super::AppSpec::unsized_hash). Set only if a volume has a size or a file reloads.
 pub const UNSIZED_SPEC: &str = "user.homelab-ops.unsized-spec";
-/// The health stamp: the start of the current unbroken run of healthy checks (RFC 3339).
+/// The time since which the health check has passed without interruption (RFC 3339). This key is the health stamp.
 pub const HEALTHY_SINCE: &str = "user.homelab-ops.healthy-since";
 /// The workload's `started_at` when the health stamp was written. If `started_at` differs now, the workload has
 /// restarted and must pass its checks again. This avoids comparing the clocks of different machines.
@@ -29,7 +29,8 @@ pub const NEW: &str = "user.homelab-ops.new";
 pub const PROJECT: &str = "user.homelab-ops.project";
 /// The device settings, as JSON, that were removed from this workload so that its replacement can use them.
 pub const RELEASED: &str = "user.homelab-ops.released";
-/// The name that an instance had when an app adopted it. A copy of the instance has this key but another name.
+/// The name that an existing instance had when an app adopted it as a workload. A copy of the instance has this key but
+/// another name.
 pub const ADOPTED: &str = "user.homelab-ops.adopted";
 /// On a stopped instance that keeps the root disk of a replaced workload: the name of that workload's app.
 pub const RESCUE_OF: &str = "user.homelab-ops.rescue-of";

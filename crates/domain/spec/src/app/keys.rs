@@ -1,4 +1,4 @@
-//! The config keys of Incus that follow from an app's attributes.
+//! The names of the Incus config keys that the provider derives from an app's attributes.
 
 /// How many seconds Incus gives an instance to stop when its member shuts down.
 pub const SHUTDOWN_TIMEOUT: &str = "boot.host_shutdown_timeout";

@@ -50,7 +50,7 @@ impl AppType {
         }
     }
 
-    /// Returns the usual strategy of this type. `AppSpec::strategy` returns that of an app.
+    /// Returns the default strategy of this type. Use `AppSpec::strategy` for a particular app, which may differ.
     pub(super) fn strategy(self) -> Strategy {
         match self {
             AppType::GenericStateless | AppType::Agent | AppType::Alloy => Strategy::BlueGreen,

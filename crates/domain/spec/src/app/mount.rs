@@ -1,4 +1,5 @@
-//! The mounts of a workload other than its own volumes: host folders, shares, stack volumes and tmpfs.
+//! The mounts of a workload other than its own volumes: host folders, NFS and SMB shares, volumes of its stack, and
+//! tmpfs.
 
 use core::fmt;
 use std::collections::BTreeSet;

@@ -1,4 +1,6 @@
-//! How an app is connected, besides the card of its profiles and its `service`.
+//! The network settings of an app: its private networks, its own card on the LAN, or the other app whose network it
+//! uses. A card is a network interface of a workload. The card from the app's profiles and its `service` are defined
+//! elsewhere.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,21 +14,23 @@ use super::{AppSpec, AppType, Strategy};
 use crate::service::{DRAIN, Port, stable_hash};
 use crate::value::mac::Mac;
 
-/// The device of the card on the LAN. No volume has a name with `_`.
+/// The Incus device name of the card on the LAN. It can't collide with a volume's device, because volume names have no
+/// `_`.
 pub const LAN_DEVICE: &str = "lan_0";
 
-/// The name of that card in the workload. Many images expect their LAN there, and Incus gives the default route to the
-/// first name.
+/// The interface name of the LAN card in the workload. Many images expect the LAN on `eth0`, and Incus gives the
+/// default route to the interface whose name comes first.
 pub const LAN_INTERFACE: &str = "eth0";
 
 /// The name of the card through which an app on the LAN reaches its stack.
 pub const STACK_INTERFACE: &str = "eth1";
 
-/// The starts of the names of a private card, as a device and in the workload. A number follows.
+/// The name prefixes of a card on a private network: for its Incus device, and for its interface in the workload. A
+/// number follows the prefix.
 pub const PRIVATE_DEVICE: &str = "private_";
 pub const PRIVATE_INTERFACE: &str = "priv";
 
-/// Go programs, such as Caddy, read `/etc/hosts` again only after five seconds.
+/// How long a client may keep using an old address. Go programs, such as Caddy, cache `/etc/hosts` for five seconds.
 const NAME_CACHE_TIME: Duration = Duration::from_secs(6);
 
 /// The networks of an app.
@@ -82,7 +86,8 @@ pub struct Lan {
 }
 
 impl Lan {
-    /// The default depends only on the app's name, so a reservation in the router outlasts even the cluster.
+    /// Returns the declared MAC address, or a default. The default depends only on the app's name, so a DHCP
+    /// reservation in the router stays valid even if the cluster is rebuilt.
     pub fn mac_of(&self, app: &str) -> Mac {
         self.mac
             .unwrap_or_else(|| Mac::local(stable_hash(&format!("lan {app}"))))
@@ -111,7 +116,8 @@ impl Networking {
         self.lan.as_ref().is_some_and(|lan| lan.address.is_none())
     }
 
-    /// Returns the declared address of a virtual machine on the LAN. Incus knows it only through incus-agent.
+    /// Returns the declared address of a virtual machine on the LAN. Incus knows a guest's address only if the guest
+    /// runs incus-agent.
     pub fn guest_address(&self) -> Option<Ipv4Addr> {
         let lan = self.lan.as_ref().filter(|lan| lan.is_set_by_guest)?;
         Some(lan.address?.addr())
@@ -121,7 +127,7 @@ impl Networking {
         self.private_aliases.get(network).into_iter().flatten()
     }
 
-    /// Returns the part whose change starts a new generation.
+    /// Returns only the settings that go into the spec hash. Changing one of them starts a new generation.
     pub(super) fn hashed(&self) -> Self {
         Self {
             private_networks: self.private_networks.clone(),
@@ -137,7 +143,8 @@ impl Networking {
     }
 }
 
-/// What decides whether the networks of two apps fit together. A plan often knows this before the rest of a spec.
+/// The settings that are needed to check whether the networks of two apps are compatible. A plan often knows them
+/// before the rest of a spec.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Peer {
     pub name: String,
@@ -169,7 +176,7 @@ impl AppSpec {
         self.stack.is_some() || !self.networking.private_networks.is_empty()
     }
 
-    /// Returns the host name of an OCI container, unless that is the name of its instance.
+    /// Returns the host name of an OCI container, or `None` if it uses the name of its Incus instance.
     pub fn hostname(&self) -> Option<&str> {
         let on_lan = self.networking.lan.as_ref().map(|_| self.name.as_str());
         self.workload.process.hostname.as_deref().or(on_lan)

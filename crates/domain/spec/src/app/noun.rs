@@ -1,4 +1,4 @@
-//! The word for a resource in the messages of the checks that apps and jobs share.
+//! Apps and jobs share their validation code. This selects the word, "app" or "job", that its messages use.
 
 use core::fmt;
 

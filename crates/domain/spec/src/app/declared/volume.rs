@@ -1,4 +1,4 @@
-//! Validates an app's own `volumes`. Preflight checks that the pools exist.
+//! Validates an app's own `volumes`. The preflight before a rollout checks that the storage pools exist.
 
 use std::collections::BTreeMap;
 

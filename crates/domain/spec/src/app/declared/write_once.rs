@@ -1,4 +1,4 @@
-//! Validates `write_once` of a file.
+//! Validates `files.*.write_once`. Such a file is stored in a volume, and is written only if it is missing there.
 
 use super::parse::{at, flag};
 use super::paths::mount_point_of;
@@ -33,7 +33,7 @@ pub(super) fn read(
     Some(true)
 }
 
-/// Returns true while a volume's path is unknown.
+/// Whether the file at `path` is in a writable volume. Also returns true while a volume or its path is unknown.
 fn may_be_in_writable_volume(declared: &Declared, path: &str) -> bool {
     let point = mount_point_of(declared, path);
     let mut volumes = declared.volumes.known().into_iter().flatten();

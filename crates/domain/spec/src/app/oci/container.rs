@@ -11,10 +11,10 @@ use crate::app::Owner;
 pub struct Container {
     pub model: ProcessModel,
     pub init: Init,
-    /// The user and the group of process 1.
+    /// The user and the group of PID 1.
     pub user: Owner,
     pub working_dir: String,
-    /// Whether the log of LXC gets the exit code.
+    /// Whether LXC is configured to log the program's exit code.
     pub logs_exit: bool,
 }
 

@@ -5,7 +5,8 @@ use core::fmt;
 use super::raw_lxc::LOG_LEVEL;
 use crate::hook::{Event, Hook, Script};
 
-/// A second name of `lxc.log`. Incus deletes each `*.log` that is unchanged for 48 hours, even while LXC has it open.
+/// The name of a link to `lxc.log`, which preserves the log. Incus deletes each `*.log` that is unchanged for 48 hours,
+/// even while LXC has it open.
 pub const LINKED_LOG: &str = "snapshot_homelab.lxc";
 
 /// LXC logs the whole text of each hook after these words.
@@ -20,7 +21,7 @@ const LOST_TRACK: [&str; 5] = [
     "Invalid exit status",
 ];
 
-/// The code after SIGKILL.
+/// The exit code of a program that SIGKILL has ended.
 const KILLED: u8 = 137;
 const EXEC_FAILED: &str = " - Failed to exec ";
 
@@ -28,7 +29,7 @@ const EXEC_FAILED: &str = " - Failed to exec ";
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct ExitCode {
     pub code: u8,
-    /// Known only for a workload with a kept log.
+    /// Whether the program was killed for lack of memory. Known only for a workload whose log mode is `kept`.
     pub is_out_of_memory: bool,
 }
 
@@ -51,7 +52,7 @@ impl ExitCode {
         Self::of_failure(log).or(has_succeeded.then_some(Self::from(0)))
     }
 
-    /// Returns the code that LXC names in `log`, which is never 0.
+    /// Returns the exit code if `log` records a failure. That code is never 0.
     pub fn of_failure(log: &str) -> Option<Self> {
         let number_after = |phrase: &str| -> Option<u8> {
             let line = messages(log).rfind(|line| line.contains(phrase))?;
@@ -107,7 +108,8 @@ pub fn has_failed_to_start(log: &str) -> bool {
     has_stopped(log) && !has_started(log)
 }
 
-/// The first notice is that for a program as process 1, and the second that for LXC's init.
+/// Whether the log says that the program has started. LXC logs the first phrase if the program is PID 1, and the second
+/// if it runs under LXC's init.
 fn has_started(log: &str) -> bool {
     log.lines().any(|line| {
         level(line) == "NOTICE"
@@ -125,7 +127,8 @@ fn messages(log: &str) -> impl DoubleEndedIterator<Item = &str> {
     log.lines().filter(|line| !line.contains(RUNS_HOOK))
 }
 
-/// A line begins with `lxc`, mostly the name of the container, the time and the level.
+/// Returns the log level of a line. A line begins with `lxc`, then usually the container's name, then the time and the
+/// level.
 fn level(line: &str) -> &str {
     let mut words = line.split_whitespace().skip(2).take(2);
     words

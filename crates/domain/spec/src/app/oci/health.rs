@@ -12,15 +12,17 @@ pub struct ExecOptions {
     pub working_dir: String,
     /// `None` means root.
     pub user: Option<Owner>,
-    /// Whether process 1 is the app's program, which may leave orphans as zombies.
+    /// Whether PID 1 is the app's program, which may not reap orphaned processes and so leave zombies.
     pub lacks_reaper: bool,
 }
 
 impl AppSpec {
     /// Gives an app without a declared check the HEALTHCHECK of its image, as Docker does. Workloads that an earlier
-    /// release has started never had to pass it, so it begins with their next generation. `before` is the last good spec.
+    /// release started never had to pass that check, so it applies only from their next generation. `before` is the
+    /// last good spec.
     ///
-    /// A worker often runs from the image of its server, with another command, and never passes that image's check.
+    /// An app that overrides `command` or `entrypoint` doesn't get the check. A worker often runs its server's image
+    /// with another command, and would never pass it.
     pub fn imply_check(&mut self, has_declared_check: bool, before: Option<&AppSpec>) {
         self.health = self.health.declared();
         let config = self.image.config.as_ref();
@@ -39,7 +41,8 @@ impl AppSpec {
         }
     }
 
-    /// Returns the check to run. It is [`Check::Image`] only if the image has no HEALTHCHECK.
+    /// Returns the check to run, with the image's HEALTHCHECK resolved to an `exec` check. The result is
+    /// [`Check::Image`] only if the image has no HEALTHCHECK.
     pub fn effective_check(&self) -> Check {
         let of_image = self
             .image
@@ -55,7 +58,8 @@ impl AppSpec {
         }
     }
 
-    /// The image's check runs as the user of the process, as under Docker. A declared command runs as root.
+    /// Returns how to run the health command. The image's HEALTHCHECK runs as the user of the app's process, as under
+    /// Docker. A declared command runs as root.
     pub fn exec_options(&self, container: Option<&Container>) -> ExecOptions {
         container.map_or_else(ExecOptions::default, |container| ExecOptions {
             working_dir: container.working_dir.clone(),

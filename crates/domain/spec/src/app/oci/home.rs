@@ -1,6 +1,8 @@
-//! Passes the `HOME` of an OCI image on. Incus replaces it with the user's folder in `/etc/passwd`.
+//! Passes the `HOME` variable of an OCI image on to its workloads. By default, Incus replaces it with the user's folder
+//! in `/etc/passwd`.
 //!
-//! An app that has run with that folder may have its data there. So only new apps and jobs get the image's value.
+//! An app that has already run with that folder may have its data there. So only new apps and jobs get the image's
+//! value.
 
 use super::Config;
 use crate::app::AppSpec;
@@ -24,26 +26,28 @@ impl Image {
     }
 }
 
-/// Returns the choice that an app or a job has made for [`Image::passes_home`], or `None` if it has yet to choose.
+/// Returns the value of [`Image::passes_home`] that is already in effect for an app or a job, or `None` if it is
+/// undecided.
 pub fn earlier_choice(
     published: Option<&AppSpec>,
     workloads: &[&Config],
     is_new: bool,
 ) -> Option<bool> {
-    // An earlier release drops the choice when it publishes a revision.
+    // Check the workloads first, because an earlier release drops `passes_home` when it publishes a revision.
     if workloads.iter().any(|config| config.contains_key(MARK)) {
         return Some(true);
     }
     match published {
-        // A create keeps the workloads of an unfinished one.
+        // A new app is undecided only if it has no workloads, because a create reuses those of an unfinished create.
         _ if is_new && workloads.is_empty() => None,
         Some(spec) => spec.image.is_oci().then_some(spec.image.passes_home),
-        // The app adopts its instances.
+        // The app adopts existing instances, which keep their `HOME`.
         None => Some(false),
     }
 }
 
-/// Decides [`Image::passes_home`]. A new app whose registry is out of reach starts without the image's value, and stays so.
+/// Decides [`Image::passes_home`]. If the registry is unreachable, a new app starts without the image's `HOME`, and
+/// doesn't get it later either.
 pub fn choose(image: &Image, earlier_choice: Option<bool>) -> bool {
     image.is_oci() && earlier_choice.unwrap_or(image.config.is_some())
 }
@@ -53,7 +57,7 @@ pub fn is_declared(spec: &AppSpec) -> bool {
     spec.workload.environment.contains_key("HOME") || spec.workload.config.contains_key(VARIABLE)
 }
 
-/// Warns that an app whose choice is `false` may have another `HOME` than its image.
+/// Warns that an app with `passes_home = false` may have a different `HOME` than its image sets.
 pub fn app_warning(spec: &AppSpec, workloads: &[&Config]) -> Option<Issue> {
     let (app, home) = (&spec.name, unusual_home(&spec.image)?);
     // Only some versions of Incus copy the variables of an image into the config.

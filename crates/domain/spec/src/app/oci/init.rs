@@ -1,7 +1,8 @@
-//! Gives a program under LXC's init its whole grace period.
+//! Makes sure that a program that runs under LXC's init gets its whole grace period to stop.
 //!
-//! At a stop, that init sends SIGTERM to all processes, and SIGKILL one second later. A seccomp rule, the *guard*, makes
-//! the second call do nothing. A workload of release 0.2.0 has no guard, and can get one only with a restart.
+//! When the container stops, that init sends SIGTERM to all processes, and SIGKILL one second later. A seccomp rule,
+//! the *guard*, turns the SIGKILL into a no-op. A workload of release 0.2.0 has no guard, and can get one only with a
+//! restart.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,7 +11,7 @@ use crate::app::Signal;
 
 pub const ENTRYPOINT: &str = "oci.entrypoint";
 
-/// The programs that Incus runs as process 1 by itself.
+/// The programs that Incus runs directly as PID 1, without LXC's init.
 const INIT_SYSTEMS: [&str; 4] = ["/init", "/sbin/init", "/s6-init", "/usr/bin/init"];
 
 const DENIED_SYSCALLS: &str = "security.syscalls.deny";
@@ -18,11 +19,11 @@ const DENIED_SYSCALLS: &str = "security.syscalls.deny";
 /// Skips `kill(-1, SIGKILL)`, and reports success. The mask selects the 32 bits of a `pid_t`.
 const GUARD: &str = "kill errno 0 [0,4294967295,SCMP_CMP_MASKED_EQ,4294967295] [1,9,SCMP_CMP_EQ]";
 
-/// Skips `ioctl(0, TIOCSCTTY, 0)`, with which the init makes the console the program's controlling terminal. The exit of
-/// a wrapper script would otherwise end its children with SIGHUP, in the middle of their stop.
+/// Skips `ioctl(0, TIOCSCTTY, 0)`, with which the init makes the console the program's controlling terminal. Otherwise,
+/// when a wrapper script exits, SIGHUP would kill its children while they are still shutting down.
 const NO_HANGUP: &str = "ioctl errno 0 [0,0,SCMP_CMP_EQ] [1,21518,SCMP_CMP_EQ] [2,0,SCMP_CMP_EQ]";
 
-/// The keys next to which Incus refuses [`DENIED_SYSCALLS`].
+/// The config keys that Incus refuses in combination with [`DENIED_SYSCALLS`].
 const OTHER_POLICIES: [&str; 4] = [
     "raw.seccomp",
     "security.syscalls.allow",
@@ -30,21 +31,22 @@ const OTHER_POLICIES: [&str; 4] = [
     "security.syscalls.blacklist",
 ];
 
-/// Holds the start time of the run during which a workload got the guard. The guard has no effect on that run.
+/// The config key with the start time of a workload that was running when it got the guard. The guard takes effect only
+/// at the next start.
 const UNGUARDED_START: &str = "user.homelab-ops.unguarded-start";
 
-/// The command that signals all processes but the init, which then waits for them without a limit.
+/// The command that sends SIGTERM to all processes except the init, which then waits for them without a timeout.
 pub const TERMINATE: [&str; 3] = ["/bin/sh", "-c", "kill -TERM -1"];
 
-/// What runs as process 1 of a container.
+/// What runs as PID 1 of a container.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Init {
     /// The image's own program.
     Program,
-    /// LXC's init, which waits for the program at a stop.
+    /// LXC's init, which waits for the program to exit when the container stops.
     Lxc,
-    /// LXC's init, which kills the program one second into a stop.
+    /// LXC's init without the guard, which kills the program one second after a stop begins.
     UnguardedLxc,
 }
 
@@ -57,7 +59,7 @@ impl Init {
         if is_init_system(&program) || raw(raw_lxc::EXECUTE_COMMAND) == Some("") {
             return Some(Self::Program);
         }
-        // The init passes all other signals on to the program, and kills nothing.
+        // The init kills the program only after SIGTERM or SIGPWR. It just forwards any other stop signal.
         let signal = raw(raw_lxc::STOP_SIGNAL).and_then(|name| name.parse().ok());
         let kills = matches!(signal, None | Some(Signal::TERM | Signal::PWR));
         let is_guarded = text(DENIED_SYSCALLS).contains(GUARD)
@@ -76,7 +78,8 @@ pub fn is_init_system(program: &str) -> bool {
     INIT_SYSTEMS.contains(&program)
 }
 
-/// Returns the key that adds the guard to an expanded config; `None` if that has a seccomp policy of its own.
+/// Returns the config key and value that add the guard to an instance's expanded config. Returns `None` if that config
+/// has a seccomp policy of its own.
 pub fn guard(config: &Config) -> Option<(String, String)> {
     if OTHER_POLICIES.iter().any(|key| config.contains_key(*key)) {
         return None;

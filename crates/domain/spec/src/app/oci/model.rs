@@ -1,4 +1,5 @@
-//! Decides when an app changes over from the defaults of Incus to Docker's rules.
+//! Decides an app's process model: whether its program runs under LXC's init, which is the default of Incus, or as PID
+//! 1, as under Docker.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -8,7 +8,7 @@ pub const STOP_SIGNAL: &str = "lxc.signal.halt";
 pub const HOSTNAME: &str = "lxc.uts.name";
 pub const LOG_LEVEL: &str = "lxc.log.level";
 
-/// The command that LXC runs as process 1.
+/// The command that LXC runs as PID 1.
 pub const INIT_COMMAND: &str = "lxc.init.cmd";
 
 /// The command that LXC runs under its own init. It takes precedence over [`INIT_COMMAND`], unless it is empty.
@@ -21,7 +21,7 @@ pub fn get<'a>(text: &'a str, key: &str) -> Option<&'a str> {
     Some(value.trim())
 }
 
-/// Writes a command line as a value. Returns `None` if LXC's syntax can't express an argument.
+/// Formats a command line as a value of LXC's configuration. Returns `None` if LXC's syntax can't express an argument.
 pub fn command(arguments: &[String]) -> Option<String> {
     let quote = |argument: &String| {
         let quote = ["'", "\""].into_iter().find(|one| !argument.contains(one));

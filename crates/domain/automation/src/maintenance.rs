@@ -1,4 +1,4 @@
-//! Describes what work on one member means for the apps and jobs there.
+//! Describes how maintenance on one member, such as a reboot, an evacuation or a removal, affects its apps and jobs.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +22,7 @@ use crate::reboot;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MemberWork {
     Reboot,
-    /// IncusOS restarts its network for a new setting.
+    /// IncusOS restarts its network to apply a new setting.
     NetworkRestart,
     Evacuation,
     Removal {
@@ -32,7 +32,7 @@ pub enum MemberWork {
 }
 
 impl MemberWork {
-    /// Returns nothing if the work interrupts nothing.
+    /// Returns one line for each effect of the work on `member`. The list is empty if the work interrupts nothing.
     pub fn describe(
         self,
         view: &FleetView<'_>,
@@ -113,7 +113,7 @@ impl MemberWork {
             .iter()
             .filter(|(_, observation)| observation.workloads.iter().any(is_affected));
         let specs = apps.filter_map(|(app, _)| view.fleet.apps.get(*app)?.spec());
-        // A per-node workload leaves with its member.
+        // A per-node workload is removed together with its member, so a removal doesn't list it.
         specs
             .filter(|spec| {
                 spec.r#type != AppType::Agent
@@ -122,7 +122,7 @@ impl MemberWork {
             .collect()
     }
 
-    /// Returns the units that move off `member` with their data first.
+    /// Returns the units that move off `member`, with their data, before the work starts.
     fn moving_units(self, view: &FleetView<'_>, member: &str) -> Vec<Unit> {
         if self == Self::Reboot {
             return reboot::leaving(view, member);
@@ -168,7 +168,8 @@ impl MemberWork {
         }
     }
 
-    /// Describes the jobs that need `member` itself and none of the `stopped` apps, and the work on data there.
+    /// Describes the remaining effects: jobs that need `member` but none of the `stopped` apps, running operations, and
+    /// the standbys and failovers that depend on `member`.
     fn other_work(self, view: &FleetView<'_>, member: &str, stopped: &[String]) -> Vec<String> {
         let fleet = view.fleet;
         let runs = fleet
@@ -179,7 +180,7 @@ impl MemberWork {
             scheduled.and_then(|spec| spec.container()?.member()) == Some(member)
         });
         let mut names = BTreeSet::from_iter(pinned.map(|(name, _)| name));
-        // A reboot waits for all running work.
+        // A reboot waits for running work, so it interrupts none.
         let is_abrupt = self != Self::Reboot;
         names.extend(runs.map(|(name, _)| name).filter(|_| is_abrupt));
         names.retain(|name| jobs(fleet, stopped).all(|job| job.name != *name));
@@ -249,12 +250,13 @@ pub fn left_by_evacuation(view: &FleetView<'_>, member: &str) -> Option<String> 
     )
 }
 
-/// A server without a cluster has no member names.
+/// Whether `workload` is on `member`. On a standalone server, workloads have no member name and always match.
 fn is_on(workload: &Workload, member: &str) -> bool {
     workload.member.as_deref().is_none_or(|name| name == member)
 }
 
-/// Whether Incus takes the app's workloads along in an evacuation. It leaves those that use anything of their member.
+/// Whether Incus migrates the app's workloads in an evacuation. It leaves behind those that use a resource of their
+/// member.
 fn moves_with_incus(spec: &AppSpec) -> bool {
     let mode = spec.workload.config.get(EVACUATE);
     let mut kinds = spec

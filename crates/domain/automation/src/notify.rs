@@ -1,4 +1,4 @@
-//! Decides which notifications the agent sends, and words them.
+//! Decides which notifications the agent sends, and writes their text.
 
 mod backoff;
 mod events;

@@ -1,6 +1,7 @@
 //! Decides the steps of a rolling reboot: one member at a time, and each only while everything else is healthy.
 //!
-//! `homelabctl reboot` or the agent runs the round. Its [`RebootRecord`] lets the other one continue.
+//! One rolling reboot is called a round. Either `homelabctl reboot` or the agent runs it, and its [`RebootRecord`] lets
+//! the other one resume it.
 
 mod conditions;
 mod os_update;
@@ -29,10 +30,11 @@ const SETTLE_TIME: Duration = Duration::from_secs(20);
 
 /// How long the round waits for another agent to take the acting role.
 const ROLE_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long a member may take to go down after Ctrl-C. If it still answers then, its reboot was never begun.
+/// How long a member may take to go down after the user pressed Ctrl-C. If it still answers after that, its reboot
+/// never started.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2 * 60);
 
-/// What the running process knows about the first of the record's members.
+/// What the process that runs the round has observed about the current member, the first one in the record.
 #[derive(Debug, Clone, Default)]
 pub struct Sighting {
     /// The time since its boot. Only IncusOS reports it.
@@ -41,7 +43,7 @@ pub struct Sighting {
     pub answers: bool,
     /// Whether it has stopped answering during this phase.
     pub was_down: bool,
-    /// Whether this process has sent the reboot, or has asked the person for it.
+    /// Whether this process has requested the reboot, or has asked the user to reboot the member.
     pub is_requested: bool,
     pub update: OsUpdate,
     /// How long the fleet has had no [`obstacles`].
@@ -50,7 +52,7 @@ pub struct Sighting {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Next {
-    /// Look again soon. The text says what the round waits for.
+    /// Poll again soon. The text says what the round waits for.
     Wait(String),
     /// Move a unit off the member, and store the record again.
     Move(Request),
@@ -71,7 +73,7 @@ pub fn next(record: &RebootRecord, view: &FleetView<'_>, seen: &Sighting) -> Nex
     let error = match next {
         next if record.is_recent(view.now) => return next,
         Next::Wait(awaited) => format!("it has waited 20 minutes: {awaited}"),
-        // The round has stood still for too long. A further move or reboot would surprise the user.
+        // The round has stalled for too long. Another move or reboot now would surprise the user.
         Next::Move(_) | Next::Reboot(_) => STALLED.to_owned(),
         Next::Store(record) if record.has_more_to_reboot() => STALLED.to_owned(),
         next => return next,
@@ -109,7 +111,8 @@ fn begin_reboot(
     member: &str,
     seen: &Sighting,
 ) -> Next {
-    // The acting agent may lose its role in the next phase. That ends its rounds, and the next ones send all data.
+    // Wait for running copies. The acting agent may lose its role in the next phase, which would abort them, and the
+    // next copies would have to send all data.
     match switchover::running_round(view, None) {
         Some(round) if seen.healthy_for < SETTLE_TIME + ROUND_WAIT => Next::Wait(round),
         _ => Next::Store(RebootRecord {
@@ -173,7 +176,7 @@ fn while_rebooting(
             "Member {member} has not come back from its reboot yet"
         ));
     }
-    // A process that continues the round may do so minutes after the check.
+    // Check the other members again: a process may resume the round minutes after the last check.
     if let Some(other) = view
         .members
         .iter()
@@ -184,7 +187,7 @@ fn while_rebooting(
             view.now,
         ));
     }
-    // Another operation may have begun between the check and the record of this phase.
+    // Another operation may have started after the check, but before this phase was stored.
     if blocker(view, Kind::MemberReboot).is_some() || !leaving(view, member).is_empty() {
         return Next::Store(record.in_phase(Phase::Checking, view.now));
     }

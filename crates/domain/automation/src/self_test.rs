@@ -1,4 +1,4 @@
-//! Decides what `homelabctl doctor --try` tries on which member.
+//! Defines the checks of `homelabctl doctor --try`, a self-test that runs throw-away apps on each member.
 
 pub mod project;
 mod results;
@@ -71,7 +71,7 @@ impl Check {
         }
     }
 
-    /// The advice for a failure whose cause has none of its own.
+    /// The fallback advice for a failure whose cause has no specific advice.
     fn help(self) -> &'static str {
         match self {
             Self::Start => {
@@ -91,7 +91,7 @@ pub enum Outcome {
         cause: String,
         help: Option<String>,
     },
-    /// The text continues "…, because".
+    /// The reason, worded to follow "because".
     NotTried(String),
 }
 

@@ -1,4 +1,5 @@
-//! Decides what a shutdown stops, and in which order. It waits for no other operation, because the battery doesn't.
+//! Decides which workloads a shutdown of the site stops, and in which order. A shutdown waits for no other operation,
+//! because it may be running on battery power.
 
 use std::collections::BTreeSet;
 
@@ -16,25 +17,26 @@ use domain_workloads::rollout::grace::{Grace, grace_period};
 pub struct Stop {
     pub workload: String,
     pub grace: Grace,
-    /// Lets the stopped workload start at the next boot.
+    /// The config change that makes the stopped workload start at the next boot.
     pub mark: Change,
-    /// The unit, if a copy or a backup may freeze it. A frozen program can't use its grace period.
+    /// The workload's unit, if a copy or a backup may freeze it. A frozen program can't shut down during its grace
+    /// period.
     pub freezable: Option<Unit>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Plan {
     pub record: ShutdownRecord,
-    /// The jobs whose runs end first.
+    /// The jobs whose current runs are ended before the workloads stop.
     pub jobs: Vec<String>,
-    /// The lists run at the same time, and the stops of one list in order.
+    /// The outer lists run concurrently. The stops within one list run in order.
     pub stops: Vec<Vec<Stop>>,
     /// Sentences that say what the shutdown interrupts, and what it can't do.
     pub notices: Vec<String>,
 }
 
 impl Plan {
-    /// Plans the rest of the shutdown, also of one that has begun.
+    /// Plans a shutdown, or the remainder of one that has already started.
     pub fn new(view: &FleetView<'_>, author: &Author) -> Self {
         let earlier = view.fleet.shutdown.iter();
         let stopped = earlier.flat_map(|record| record.stopped(view));

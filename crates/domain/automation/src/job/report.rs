@@ -1,4 +1,4 @@
-//! Says which jobs have failed or have missed a run, and writes the events of their runs.
+//! Reports the jobs that have failed or missed a run, and builds the history events for their runs.
 
 use core::time::Duration;
 
@@ -17,7 +17,7 @@ use domain_spec::value::output::printable;
 
 use super::start::obstacle;
 
-/// The number of characters that a problem quotes of a failed run.
+/// The maximum number of characters that a finding quotes from a failed run's output.
 const LONGEST_QUOTE: usize = 300;
 
 /// A run that is this late counts as missed.
@@ -33,7 +33,7 @@ pub(crate) fn add(report: &mut Report, view: &FleetView<'_>, only: Option<&[&str
         });
         if is_wanted && view.jobs.contains_key(name) {
             let mut found = unreadable(view.fleet, name, job);
-            // The report of the cluster or of an app may name the same record.
+            // Skip duplicates: the report of the cluster or of an app may already name the same record.
             found.retain(|one| {
                 report
                     .problems
@@ -83,7 +83,8 @@ fn failed(name: &str, job: &JobRecord) -> Option<Finding> {
     Some(finding.since(run.ended_at()?))
 }
 
-/// Quotes the last line of a run, in the form that the status page and the notifications remove.
+/// Quotes the last output line of a run. The status page and the notifications recognize this wording and strip the
+/// quote.
 fn last_line(job: &JobRecord, run: u64) -> Option<String> {
     let output = job.output.as_ref().filter(|output| output.run == run)?;
     let line = printable(output.text.trim().lines().next_back()?);
@@ -122,7 +123,7 @@ fn delayed(view: &FleetView<'_>, name: &str, job: &JobRecord) -> Option<Finding>
     Some(finding.since(time))
 }
 
-/// Says how to bring the data back that a failed run of an apply may have damaged.
+/// Returns advice on restoring the data that a job may have damaged when it failed during an apply.
 pub fn way_back(spec: &JobSpec, fleet: &Fleet) -> Option<String> {
     let unit = fleet.unit_of_job(spec)?;
     fleet
@@ -135,7 +136,8 @@ pub fn way_back(spec: &JobSpec, fleet: &Fleet) -> Option<String> {
     ))
 }
 
-/// Returns the events of a run that has ended. The history would have room for nothing else if it listed each scheduled success.
+/// Returns the history events of a finished run. Successful scheduled runs get none, because they would crowd
+/// everything else out of the history.
 pub fn events(name: &str, run: &Run, at: Moment) -> Vec<Event> {
     let author = Author {
         name: run.by.clone(),

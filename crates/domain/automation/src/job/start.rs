@@ -1,4 +1,4 @@
-//! Decides whether a run may begin, and where.
+//! Decides whether a run of a `homelab_job` may start, and on which member.
 
 use core::time::Duration;
 
@@ -16,16 +16,17 @@ use domain_spec::value::moment::Moment;
 use domain_workloads::rollout::placement::{count_on, is_eligible};
 use domain_workloads::stack::apps;
 
-/// How long a container waits for the network lease of its stack. Without the lease, a failover needs a person.
+/// How long a job's container waits for the network lease of its stack. If it runs without the lease, a failover needs
+/// manual confirmation.
 pub const LEASE_WAIT: Duration = Duration::from_secs(45);
 
-/// How long a container waits for the lease once it has its guard.
+/// How long a container waits for the lease once it has its guard, which drops its packets until the lease covers it.
 const GUARDED_LEASE_WAIT: Duration = Duration::from_secs(180);
 
 /// Why a run can't begin now.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Obstacle {
-    /// Another operation, which ends by itself.
+    /// Another operation is in progress, and will end by itself.
     Busy(String),
     /// The app, the stack or the member of the job is not available.
     Unavailable(String),
@@ -44,12 +45,12 @@ pub struct Request {
     pub trigger: Trigger,
     /// A random id.
     pub id: String,
-    /// The id of the person's process; `None` for the agent.
+    /// The id of the apply or CLI process that requests the run; `None` for the agent.
     pub process: Option<String>,
     pub author: Author,
 }
 
-/// Returns the next run of a job that has no current one. `seen` is the observation of the job.
+/// Plans the next run of a job that isn't running. `observation` is the observation of the job.
 pub fn plan(
     view: &FleetView<'_>,
     (job, spec): (&JobRecord, &JobSpec),
@@ -93,7 +94,7 @@ pub(crate) fn obstacle(view: &FleetView<'_>, name: &str, time: Moment) -> Option
 
 type Location<'a> = (Option<String>, Option<(&'a str, &'a Workload)>);
 
-/// Returns the member of the next run, and for a command its app and workload.
+/// Returns the member for the next run. For an `exec` job, also returns the app and the workload to run it in.
 fn locate<'a>(
     view: &'a FleetView<'_>,
     spec: &'a JobSpec,
@@ -123,7 +124,7 @@ fn check_operations(
         return Err(Obstacle::Unavailable("its apps are stopped".to_owned()));
     }
     let unit = view.fleet.unit_of_job(spec);
-    // A hold can name a job as it names an app.
+    // A hold can target a job by name, just like an app.
     let mut targets = vec![Target::App(&spec.name), Target::AllMembers];
     targets.extend(unit.as_ref().map(Target::Unit));
     match operation::blocker(view.fleet, kind, &targets, view.now) {
@@ -195,8 +196,8 @@ pub fn awaits_lease(fleet: &Fleet, run: &Run) -> bool {
     fleet.needs_network_lease(unit) && can_guard && !is_covered
 }
 
-/// Whether a container keeps waiting for its lease after [`LEASE_WAIT`]. With a guard it would start cut off, and Incus
-/// asks DHCP only once. Fails if it has `waited` too long.
+/// Whether a container keeps waiting for its lease after [`LEASE_WAIT`]. A guarded container does, because it would
+/// start without a network, and Incus asks DHCP only once. Fails if `waited` exceeds the timeout.
 pub fn keeps_waiting(
     view: &FleetView<'_>,
     job: &str,
@@ -219,14 +220,14 @@ pub fn keeps_waiting(
     }
 }
 
-/// Whether a snapshot has frozen the unit of `run`. A start would spoil that snapshot.
+/// Whether the unit of `run` is frozen for a snapshot. Starting the run would make that snapshot inconsistent.
 pub fn is_frozen(fleet: &Fleet, run: &Run) -> bool {
     let data = run.unit.as_ref().and_then(|unit| fleet.data_of(unit));
     data.is_some_and(|data| data.freeze.is_some())
 }
 
 /// Whether the run may still start. `view` must have been read after [`Run::starting`] was stored. A move or a failover
-/// also stores its record first and then looks for runs, so one of the two sees the other.
+/// also stores its record first and then checks for runs, so at least one of the two sees the other.
 pub fn may_start(run: &Run, view: &FleetView<'_>, name: &str) -> bool {
     let job = view.fleet.jobs.get(name);
     let job = job.filter(|job| job.revision() == run.revision);

@@ -1,11 +1,11 @@
-//! Decides when the agent repeats a message that was not delivered.
+//! Decides when the agent retries a notification that was not delivered.
 
 use core::time::Duration;
 
 const FIRST_PAUSE: Duration = Duration::from_secs(20);
 const LONGEST_PAUSE: Duration = Duration::from_secs(15 * 60);
 
-/// The failures of one receiver since its last delivery. Times count from any fixed moment.
+/// The backoff state of one receiver since its last successful delivery. Times are durations since any fixed moment.
 #[derive(Debug, Default)]
 pub struct Backoff {
     /// The value of `notify_wo_version`.
@@ -15,12 +15,13 @@ pub struct Backoff {
 }
 
 impl Backoff {
-    /// A corrected receiver gets its messages at once.
+    /// Whether sending must wait. A new `version` ends the pause, so a corrected receiver gets its messages at once.
     pub fn is_paused(&self, version: u64, now: Duration) -> bool {
         self.version == version && now < self.until
     }
 
-    /// Each refusal doubles the pause, because ntfy locks out an address that keeps sending a wrong token.
+    /// Records a failed delivery. Each refusal doubles the pause, because ntfy locks out an address that keeps sending
+    /// a wrong token.
     pub fn record_failure(&mut self, version: u64, is_refusal: bool, now: Duration) {
         let earlier = if is_refusal && self.version == version {
             self.refusals

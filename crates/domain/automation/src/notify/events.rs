@@ -1,4 +1,4 @@
-//! Chooses the failovers, automatic updates, reboots and applied commits that a message reports.
+//! Chooses the history events that a notification reports: failovers, automatic updates, reboots and applied commits.
 
 use domain_fleet::store::history::{Event, EventKind};
 use domain_fleet::store::notify::NotifyRecord;
@@ -7,7 +7,8 @@ use domain_spec::value::moment::Moment;
 use super::tracker::{MEMORY, PATIENCE_IN_FAILOVER};
 use super::{Message, News};
 
-/// Reports the events that were not sent yet. They wait for a while if a further failover is about to join them.
+/// Returns a message with the events that were not sent yet. While another failover is under way, it delays them for a
+/// limited time, so that one message covers both.
 pub(super) fn announce(record: &mut NotifyRecord, news: &News, now: Moment) -> Option<Message> {
     let new = Vec::from_iter(unsent(record, news, now));
     let first = new.iter().find(|event| event.kind == EventKind::Failover);

@@ -1,4 +1,4 @@
-//! The words of a notification, and its request in each format.
+//! Builds the text of a notification, and its HTTP request for each receiver format.
 
 use core::time::Duration;
 
@@ -10,12 +10,12 @@ use domain_spec::value::output::without_output;
 use serde::Serialize;
 use serde_json::json;
 
-/// Discord takes 2000 characters, and ntfy turns more than 4096 bytes into an attachment.
+/// The size limit of a text. Discord accepts 2000 characters, and ntfy turns more than 4096 bytes into an attachment.
 const MAX_TEXT_BYTES: usize = 1600;
 
 const MAX_REASON_LENGTH: usize = 200;
 
-/// The limit of the list in the format `json`.
+/// The maximum number of problems that the `json` format lists.
 const MAX_PROBLEMS: usize = 100;
 
 /// A notification. The format `json` sends these fields.
@@ -60,7 +60,8 @@ impl Message {
         )
     }
 
-    /// The first problem is the title, and comes with its reason and advice. `quiet_time` is set for a repeated problem.
+    /// Builds a message about problems. The first one becomes the title, and comes with its reason and advice.
+    /// `quiet_time` is set for a recurring problem.
     pub(super) fn problems<'a>(
         findings: impl Iterator<Item = &'a Finding>,
         quiet_time: Option<Duration>,
@@ -101,7 +102,7 @@ impl Message {
         }
     }
 
-    /// `titles` are those of the earlier messages. `remaining` is the number of problems that the fleet still has.
+    /// Builds a message about resolved problems. `titles` are those of the messages that reported them.
     pub(super) fn resolved(title: &str, titles: &[String]) -> Self {
         Self::new(
             MessageKind::Resolved,
@@ -110,7 +111,7 @@ impl Message {
         )
     }
 
-    /// Returns `None` without events.
+    /// Builds a message about events. Returns `None` if there are none.
     pub(super) fn events(events: &[&Event]) -> Option<Self> {
         let sentence = |event: &Event| {
             let mut letters = event.subject.chars();
@@ -123,7 +124,7 @@ impl Message {
         };
         let title = with_count(&sentence(events.first()?), events.len() - 1, "change");
         let line = |event: &&Event| match &event.reason {
-            // We have written this reason ourselves, and its end names the rescue volume.
+            // Don't shorten a failover's reason: homelab wrote it, and its end names the rescue volume.
             Some(reason) if event.kind == EventKind::Failover => {
                 format!("{}: {reason}.", sentence(event))
             }
@@ -137,7 +138,7 @@ impl Message {
         ))
     }
 
-    /// Returns one message with these events, and with the `problems` that have the same cause.
+    /// Merges this message about events with a message about the `problems` that have the same cause.
     pub(super) fn with_problems(self, problems: Self) -> Self {
         let listed = problems
             .problems
@@ -157,7 +158,7 @@ impl Message {
         }
     }
 
-    /// Joins as many lines as fit.
+    /// Builds a message from as many `lines` as fit within the size limit.
     fn new(kind: MessageKind, title: &str, lines: impl IntoIterator<Item = String>) -> Self {
         let (mut kept, mut size) = (Vec::new(), 0);
         for line in lines {
@@ -202,7 +203,7 @@ impl Message {
                     MessageKind::Resolved | MessageKind::Test => ("default", "white_check_mark"),
                     MessageKind::Event => ("default", "information_source"),
                 };
-                // ntfy would decode a title with `=?`, and a header takes only ASCII.
+                // ntfy would decode a title that contains `=?`, and an HTTP header allows only ASCII.
                 let title = self
                     .title
                     .replace("=?", "= ?")
@@ -237,7 +238,7 @@ fn shorten(reason: &str) -> String {
         .collect()
 }
 
-/// Keeps Slack, Discord and Mattermost from reading mentions and links into a text.
+/// Escapes a text, so that Slack, Discord and Mattermost don't interpret parts of it as mentions or links.
 fn escape_for_chat(text: &str) -> String {
     let replacements = [
         ("&", "&amp;"),

@@ -1,4 +1,4 @@
-//! Collects the problems and events of one pass that may be worth a message.
+//! Collects the problems and events of one agent pass that may need a notification.
 
 use core::time::Duration;
 
@@ -8,19 +8,20 @@ use domain_fleet::store::history::{Event, EventKind};
 use domain_fleet::view::FleetView;
 use domain_protection::readiness;
 
-/// How long a problem lasts before it is reported.
+/// How long a problem must last before it is reported.
 pub(super) const PATIENCE: Duration = Duration::from_secs(60);
 
-/// The same during a rollout, a move, a join or a reboot, where problems are expected.
+/// How long a problem must last during a rollout, a move, a join or a reboot, where problems are expected.
 const PATIENCE_IN_CHANGE: Duration = Duration::from_secs(30 * 60);
 
-/// The same for an agent that can't read the cluster. A new database leader takes up to a minute.
+/// How long an agent must fail to read the cluster before it reports that. Electing a new database leader takes up to a
+/// minute.
 const PATIENCE_WITHOUT_CLUSTER: Duration = Duration::from_secs(3 * 60);
 
 /// What one pass has found.
 #[derive(Debug, Clone, Default)]
 pub struct News {
-    /// Each problem, with the time that it must last.
+    /// Each problem, with the time that it must last before it is reported.
     pub(super) problems: Vec<(Finding, Duration)>,
     pub(super) events: Vec<Event>,
     /// Whether an automatic failover is running, or is about to begin.
@@ -28,7 +29,7 @@ pub struct News {
 }
 
 impl News {
-    /// Leaves out the apps that a person has put on hold.
+    /// Collects the news from a status report. Skips the apps and jobs that are on hold.
     pub fn of(view: &FleetView<'_>, report: &Report) -> Self {
         let fleet = view.fleet;
         let is_held = |finding: &&Finding| matches!(&finding.object, Object::App(app) | Object::Job(app) if fleet.hold(app, view.now).is_some());

@@ -1,4 +1,4 @@
-//! Follows the problems over the agent's passes, and chooses the next message.
+//! Tracks problems across the agent's passes, and chooses the next notification.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,17 +16,19 @@ use super::{Message, News};
 /// How long messages wait for the automatic failovers that are under way, so that one message covers them all.
 pub(super) const PATIENCE_IN_FAILOVER: Duration = Duration::from_secs(3 * 60);
 
-/// How long events are worth a message, and how long earlier reports count.
+/// How long an event is still worth reporting, and how long earlier reports of a problem are remembered.
 pub(super) const MEMORY: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The times at which problems began and ended, by the agent's uptime. Losing them only delays a message.
 #[derive(Debug, Default)]
 pub struct Tracker {
-    /// The agent whose own problem this follows. Such a tracker doesn't know the problems of the fleet.
+    /// Set if this tracker follows only this agent's failure to read the cluster. It then knows nothing about the
+    /// fleet's problems.
     agent: Option<String>,
-    /// By object and patience. A gap shorter than [`QUIET_TIME`] doesn't end a problem.
+    /// The observed problems, keyed by object and by how long they must last. A gap shorter than [`QUIET_TIME`] doesn't
+    /// end a problem.
     sightings: BTreeMap<(String, Duration), Sighting>,
-    /// Since when each reported problem is gone, by object.
+    /// The uptime at which each reported problem disappeared, by object.
     gone_since: BTreeMap<String, Duration>,
 }
 
@@ -65,7 +67,7 @@ impl Tracker {
             .or_else(|| self.open(&mut next, news, false, uptime, now))
             .or_else(|| announce(&mut next, news, now))
             .or_else(|| self.close(&mut next, news, uptime, now));
-        // The first record is stored even without a message, because it has the time from which events count.
+        // The first record is stored even without a message, because it holds the time from which events are reported.
         if next != *record || record.counter == 0 {
             next.counter += 1;
         }
@@ -129,8 +131,8 @@ impl Tracker {
         })
     }
 
-    /// Reports the new problems, once one of them has lasted or `at_once`. Younger ones go along, as they likely share
-    /// its cause.
+    /// Reports the new problems once one of them has lasted long enough, or immediately if `at_once` is set. More
+    /// recent problems are included, because they likely have the same cause.
     fn open(
         &self,
         record: &mut NotifyRecord,
@@ -184,7 +186,7 @@ impl Tracker {
         Some(message)
     }
 
-    /// Reports the incidents whose last problem is over.
+    /// Reports the incidents whose problems are all resolved.
     fn close(
         &self,
         record: &mut NotifyRecord,

@@ -10,7 +10,8 @@ use crate::agent::report;
 /// Returns every reason why the fleet is not healthy enough for a reboot, each as a sentence without a full stop.
 pub fn obstacles(view: &FleetView<'_>) -> Vec<String> {
     let fleet = view.fleet;
-    // A machine that has not joined yet runs nothing, and apps run without their registries, their git repository and their jobs.
+    // Some problems don't block a reboot. A machine that has not joined yet runs nothing, and apps keep running without
+    // their registries, their git repository and their jobs.
     let problems = report::for_fleet(view, None)
         .problems
         .into_iter()

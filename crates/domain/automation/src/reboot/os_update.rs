@@ -1,5 +1,5 @@
-//! Tells a waiting update of IncusOS from one that has failed to boot. Each boot clears `needs_reboot`, also a boot that
-//! falls back to the old image.
+//! Distinguishes a pending IncusOS update from one that has failed to boot. Every boot clears `needs_reboot`, even one
+//! that falls back to the old image.
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct OsUpdate {
@@ -12,12 +12,13 @@ pub struct OsUpdate {
 impl OsUpdate {
     /// Returns the version that the member has installed and failed to boot.
     pub fn failed_version(&self) -> Option<&str> {
-        // Versions are dates of the same length.
+        // Versions are dates of the same length, so they compare as strings.
         (!self.needs_reboot && self.newest > self.running).then_some(&self.newest)
     }
 }
 
-/// Returns the members that the agent reboots. It takes no failed image to another member.
+/// Returns the members that the agent should reboot. It skips those whose pending version has failed to boot on another
+/// member.
 pub fn due_members(members: &[(String, OsUpdate)]) -> Vec<String> {
     let has_failed = |version| {
         members

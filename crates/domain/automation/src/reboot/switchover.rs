@@ -10,7 +10,7 @@ use domain_workloads::rollout::relocation::ties;
 
 use super::Next;
 
-/// Returns the running units that leave a member before its reboot, each with its member.
+/// Returns the running units that must move away before their member reboots, each with its current member.
 fn units<'a>(view: &'a FleetView<'_>) -> impl Iterator<Item = (Unit, &'a str)> {
     let fleet = view.fleet;
     let is_running = move |app: &String| !fleet.apps[app].must_stay_off();
@@ -30,7 +30,7 @@ pub fn leaving(view: &FleetView<'_>, member: &str) -> Vec<Unit> {
     here.map(|(unit, _)| unit).collect()
 }
 
-/// Returns the member with a good copy of the data on `home`, or else why there is none.
+/// Returns the member that has a usable copy of the unit's data from `home`, or the reason why there is none.
 fn standby<'a>(view: &FleetView<'a>, unit: &Unit, home: &str) -> Result<&'a str, String> {
     let record = view.fleet.data_of(unit);
     if let Some(failure) = record.and_then(|record| record.failures.get(&Activity::Copy)) {
@@ -43,7 +43,7 @@ fn standby<'a>(view: &FleetView<'a>, unit: &Unit, home: &str) -> Result<&'a str,
         .ok_or_else(|| format!("The {unit} has no good copy yet"))
 }
 
-/// Returns what a reboot waits for while the agent copies data from or to `member`, or with `None` any data.
+/// Returns a waiting message if the agent is copying data from or to `member`. If `member` is `None`, any copy counts.
 pub(super) fn running_round(view: &FleetView<'_>, member: Option<&str>) -> Option<String> {
     let is_running = |unit: &&Unit| {
         let round = view.fleet.running_round(unit);
@@ -53,7 +53,8 @@ pub(super) fn running_round(view: &FleetView<'_>, member: Option<&str>) -> Optio
     Some(format!("The reboot waits for the copy of {unit}"))
 }
 
-/// Returns the next step before `member` may reboot: all units get a good copy, and then those on `member` move.
+/// Returns the next step before `member` may reboot. First every unit needs a usable copy, and then the units on
+/// `member` move.
 pub(super) fn switch_over(
     record: &RebootRecord,
     view: &FleetView<'_>,
@@ -79,7 +80,8 @@ pub(super) fn switch_over(
     next
 }
 
-/// The first copy after a move sends all data. The time limit begins again while that copy runs.
+/// Waits for a unit's copy. The first copy after a move sends all data, so the phase's timeout is renewed while a copy
+/// runs.
 fn await_copy(record: &RebootRecord, view: &FleetView<'_>, unit: &Unit, reason: String) -> Next {
     let data = view.fleet.data_of(unit);
     let is_under_way = view.fleet.running_round(unit).is_some()

@@ -1,5 +1,5 @@
-//! The Incus project of a self-test. It has its own records, images and volumes, so that neither an agent nor the clean-up of
-//! unused images mixes them up with the user's.
+//! Defines the Incus project in which a self-test runs. It has its own records, images and volumes, so that neither an
+//! agent nor the clean-up of unused images confuses them with the user's.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ type Config = BTreeMap<String, String>;
 
 pub const NAME: &str = "homelab-try";
 
-/// Marks the project as ours. All that it contains may be deleted.
+/// The description that marks the project as the self-test's. Everything in such a project may be deleted.
 pub const DESCRIPTION: &str = "Throw-away apps of `homelabctl doctor --try`.";
 
 pub fn config() -> Config {
@@ -28,7 +28,7 @@ pub fn default_devices(facts: &Facts) -> BTreeMap<String, Config> {
     devices
 }
 
-/// Returns whether an earlier run has left the project. Refuses a project of the user that has its name.
+/// Returns whether an earlier self-test has left the project behind. Fails if the user has a project of the same name.
 pub fn is_left_over(description: Option<&str>) -> Result<bool, String> {
     match description {
         None => Ok(false),

@@ -10,10 +10,10 @@ use domain_spec::value::url::redact_logins;
 
 use super::{Check, Outcome};
 
-/// What no run tries, because it would disturb the cluster or needs something of the user.
+/// The features that the self-test never tries, because they would disturb the cluster or need something from the user.
 const NEVER_TRIED: &str = "the agent, a failover, a backup, a NAS, a virtual machine, and an app with its own address on the LAN";
 
-/// A member in one check.
+/// The member on which a check runs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Subject {
     /// The member's position among all members, which numbers its apps.
@@ -29,7 +29,8 @@ pub struct Results {
 }
 
 impl Results {
-    /// Records what this cluster can't do, or refuses the whole run. `members` is empty on a single server, whose name is the only one in `names`.
+    /// Records the checks that this cluster can't run, or refuses the whole self-test. On a standalone server,
+    /// `members` is empty and `names` holds only the server's name.
     pub fn new(names: Vec<String>, members: &[Member], facts: &Facts) -> Result<Self, String> {
         if facts.server.is_restricted {
             return Err("the command creates a project, which a restricted certificate may not do. Use an administrator's certificate".to_owned());
@@ -76,7 +77,7 @@ impl Results {
         })
     }
 
-    /// Whether any check is still open.
+    /// Whether any check has no outcome yet.
     pub fn has_work(&self) -> bool {
         self.outcomes.len() < Check::ALL.len() * self.members.len()
     }
@@ -109,7 +110,7 @@ impl Results {
         ready
     }
 
-    /// Every member must be able to create and to remove a bridge.
+    /// Returns why a check that needs a bridge can't run. Every member must be able to create and remove the bridge.
     fn bridge_obstacle(&self, check: Check) -> Option<String> {
         let (&(failed, index), _) = self.outcomes.iter().find(|((earlier, _), outcome)| {
             matches!(

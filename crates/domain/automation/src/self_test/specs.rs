@@ -1,4 +1,5 @@
-//! Declares the throw-away apps as a user would. Each member has one server, which gains a feature with each check.
+//! Declares the self-test's throw-away apps as a user would. Each member runs one web server app, and each check adds a
+//! feature to it.
 
 use domain_spec::app::AppSpec;
 use domain_spec::app::declared::{
@@ -17,7 +18,7 @@ use super::{Check, Outcome, Results, Subject};
 pub const DEFAULT_IMAGE: &str = "busybox:1.37";
 pub const NETWORK: &str = "try";
 
-/// What each server prints, and how the job ends.
+/// The line that each server prints. The constant below is the job's exit code.
 pub const GREETING: &str = "hello from homelab";
 pub const EXIT_CODE: u8 = 7;
 
@@ -26,7 +27,8 @@ pub const DATA_FILE: &str = "/data/member";
 
 const PORT: u16 = 8080;
 
-/// Returns the command that downloads a server's page. The page fills many packets, so a wrong MTU shows.
+/// Returns the command that downloads a server's page. The page spans many packets, so a wrong MTU makes the download
+/// fail.
 pub fn download(host: &str) -> String {
     format!("test \"$(timeout 8 wget -q -O - http://{host}:{PORT}/ | tail -n 1)\" = 20000")
 }
@@ -46,7 +48,8 @@ impl Subject {
 }
 
 impl Specs {
-    /// Returns the server with the features that have passed, and that of `check`. Copies and moves go to `next`.
+    /// Returns the server's spec, with the features whose checks have passed and the one that `check` tests. Copies and
+    /// moves go to `next`.
     pub fn server(
         &self,
         check: Check,
@@ -85,7 +88,7 @@ impl Specs {
         app.spec()
     }
 
-    /// Returns a second app on the private network, for a member that has no other one to talk to.
+    /// Returns a second app on the private network, for a member that has no other member to connect to.
     pub fn neighbour(&self, subject: &Subject) -> Result<AppSpec, SpecError> {
         let mut app = self.app(format!("{}-neighbour", subject.server()), subject);
         app.networking.private_networks = words(&[NETWORK]);

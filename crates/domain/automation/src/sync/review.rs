@@ -1,4 +1,5 @@
-//! Decides whether a sync may apply a saved plan. Its texts name resources and attributes, and never a value.
+//! Decides whether `homelabctl sync` may apply a saved OpenTofu plan without a person's approval. Its messages name
+//! resources and attributes, but never their values.
 
 use std::collections::BTreeSet;
 
@@ -14,13 +15,13 @@ use serde_json::Value;
 
 const APP: &str = "homelab_app";
 
-/// The attributes of an app that a sync changes on its own. The image has a rule of its own.
+/// The attributes of an app that a sync may change without approval. A separate rule covers the image.
 const ROUTINE_ATTRIBUTES: [&str; 3] = ["files", "replicas", "workload.environment"];
 
 /// The attributes that select an image on its server.
 const IMAGE_NAMES: [&str; 3] = ["image.alias", "image.fingerprint", "image.reference"];
 
-/// Ends the warning of a plan whose apply will be refused.
+/// The last sentence of a plan warning that says that the apply will be refused.
 pub const WAITS: &str = "A routine sync waits until you correct this.";
 
 /// Whether a routine sync waits because of a warning with this detail.
@@ -42,7 +43,7 @@ pub enum Approval {
 /// The part of `tofu show -json PLAN` that matters here. It holds secrets, so it has no `Debug`.
 #[derive(Deserialize)]
 pub struct Plan {
-    /// Required, so that another document is not taken for an empty plan.
+    /// Required, so that some other JSON document doesn't parse as an empty plan.
     #[serde(rename = "planned_values")]
     _planned_values: serde::de::IgnoredAny,
     #[serde(default)]
@@ -110,9 +111,10 @@ impl Plan {
             }
             match (approval, verb, app) {
                 (Approval::All, ..) => None,
-                // The module `proxy` lists its sites there. An update only changes the state, and runs no provisioner.
+                // The `proxy` module lists its sites in this resource. Updating it only changes the state, and runs no
+                // provisioner.
                 (_, "update", _) if address.ends_with(".terraform_data.sites") => None,
-                // The holds of another fleet are unknown.
+                // The app is not in this fleet, so the sync can't tell whether it is on hold.
                 (_, "update", Some(app)) if !fleet.apps.contains_key(app) => Some(format!(
                     "{address} is not in the fleet that the sync is connected to"
                 )),

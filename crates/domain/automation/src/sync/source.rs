@@ -1,10 +1,10 @@
-//! The URL of a git repository, separated from its login.
+//! Parses the URL of a git repository, and splits off its credentials.
 
 use domain_spec::value::name;
 use domain_spec::value::url::{REDACTED, redact_logins};
 use percent_encoding::percent_decode_str;
 
-/// A git repository. The URL may be printed, stored and passed as an argument.
+/// A git repository. `url` has no secret, so it is safe to print, store and pass as an argument.
 pub struct Source {
     pub url: String,
     pub login: Option<Login>,
@@ -91,7 +91,7 @@ impl Source {
 }
 
 impl Login {
-    /// Returns the password. Without one, the user name is a token.
+    /// Returns the password, or the user name if there is no password, because the user name is then a token.
     fn secret(&self) -> &str {
         if self.password.is_empty() {
             &self.username
@@ -101,7 +101,7 @@ impl Login {
     }
 }
 
-/// Refuses control characters, because git reads a login line by line.
+/// Percent-decodes part of a login. Refuses control characters, because git reads credentials line by line.
 fn decode(text: &str) -> Result<String, SourceError> {
     match percent_decode_str(text).decode_utf8() {
         Ok(decoded) if !decoded.contains(char::is_control) => Ok(decoded.into_owned()),

@@ -1,4 +1,6 @@
-//! Prepares, cancels and ends the shutdown of the site. `domain_automation::shutdown` makes the decisions.
+//! Prepares, cancels and ends a shutdown of the site, in which all apps stop until the next boot. A mark is the
+//! autostart setting that brings a stopped workload back at that boot. `domain_automation::shutdown` makes the
+//! decisions.
 
 use core::time::Duration;
 
@@ -24,13 +26,13 @@ use crate::snapshot::{Snapshot, read_basic};
 use crate::store::{history, note};
 use crate::workload::{start, stop};
 
-/// A rollout that the shutdown interrupts may start a workload again, so the stops are repeated.
+/// The maximum number of stop rounds. A rollout that the shutdown interrupts may start a workload again.
 const ROUNDS: usize = 3;
 
 /// How long a stop waits for a running snapshot.
 const SNAPSHOT_TIME: Duration = Duration::from_secs(30);
 
-/// A request to a member that is off hangs until Incus lists the member as offline.
+/// The timeout for a request to a member. If the member is off, the request would hang until Incus lists it as offline.
 const ANSWER_TIME: Duration = Duration::from_secs(10);
 
 /// Stops all apps until the next boot. Returns a sentence for each workload that didn't stop cleanly.
@@ -41,7 +43,7 @@ pub async fn prepare(context: &Context) -> Result<Vec<String>, Error> {
         let record = &plan.record;
         retry_transient(|| note::write(cluster, &(), record)).await?;
         for result in join_all(plan.jobs.iter().map(|name| job::stop(context, name))).await {
-            // A command in an app can't be stopped. It ends with its app.
+            // A job that runs as a command in an app can't be stopped. It ends when its app stops.
             if let Err(error) = result {
                 tracing::debug!("{error}");
             }
@@ -96,7 +98,8 @@ async fn stop_in_order(context: &Context, stops: &[Stop]) -> Vec<String> {
                     "Workload {workload} didn't stop within its grace period, and was killed."
                 );
                 faults.extend((output == StepOutput::Killed).then_some(killed));
-                // The battery may not outlast the slowest app. The end of the round repeats a mark that has failed.
+                // Write the mark now, because the battery may run out before the slowest app stops. A failed write is
+                // retried at the end of the round.
                 let _ = autostart::set(context, core::slice::from_ref(mark)).await;
             }
             Err(error) => faults.push(format!(
@@ -125,7 +128,7 @@ pub async fn cancel(context: &Context) -> Result<bool, Error> {
         };
     };
     let (view, fence) = (snapshot.view(&context.cluster.project), Fence::new(context));
-    // With its mark, the agent retries a workload that fails to start here.
+    // Write the marks first, so that the agent retries a workload that fails to start here.
     let mut result = autostart::set(context, &shutdown::marks(record, &view)).await;
     for workload in record.stopped(&view) {
         result = result.and(retry_transient(|| start(&fence, &workload.name)).await);
@@ -135,7 +138,7 @@ pub async fn cancel(context: &Context) -> Result<bool, Error> {
     result.map(|()| true)
 }
 
-/// Ends the shutdown as the agent. `marks` are those that an interrupted command has not written.
+/// Ends the shutdown as the agent, after the boot. `marks` are those that an interrupted CLI command didn't write.
 pub(crate) async fn end(context: &Context, marks: &[Change]) -> Result<(), Error> {
     autostart::set(context, marks).await?;
     Fence::new(context).check_role().await?;
@@ -164,7 +167,7 @@ pub async fn incusos_members(cluster: &Cluster, snapshot: &Snapshot) -> Vec<Stri
     join_all(asked).await.into_iter().flatten().collect()
 }
 
-/// Asks IncusOS to power `members` off. Returns a sentence for each one that has not agreed.
+/// Asks IncusOS to power `members` off. Returns a sentence for each member whose request failed.
 pub async fn power_off(cluster: &Cluster, members: &[String]) -> Result<Vec<String>, Error> {
     let server = cluster.client.send(incus::server::get()).await?;
     let own = &server.environment.server_name;
@@ -175,7 +178,8 @@ pub async fn power_off(cluster: &Cluster, members: &[String]) -> Result<Vec<Stri
             error.describe()
         ))
     };
-    // The connected member needs the quorum to pass a request on. So the others go together, and it goes last.
+    // The member that we are connected to needs a quorum to forward a request. So power off all others at once, and
+    // that member last.
     let others = members.iter().filter(|member| *member != own);
     let mut faults =
         join_all(others.map(|member| ask(member, os::power_off().target(member)))).await;

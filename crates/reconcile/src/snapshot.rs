@@ -142,7 +142,8 @@ impl Snapshot {
         })
     }
 
-    /// Adds the volumes of apps and stacks, and removes the copies from the records that are not among them.
+    /// Adds the volumes of apps and stacks. Drops copies whose volumes no longer exist from the snapshot's data
+    /// records.
     pub async fn with_volumes(self, cluster: &Cluster) -> Result<Self, Error> {
         let (volumes, _) = observe::stored::split_superseded(volume_list::all(cluster).await?);
         let mut snapshot = self.with_listed_volumes(&cluster.project, volumes);
@@ -169,7 +170,7 @@ impl Snapshot {
         Ok(self.with_listed_volumes(&cluster.project, volumes))
     }
 
-    /// Sends a request to `member`, unless it is a server without a cluster.
+    /// Targets a request at `member`, unless the server is standalone.
     pub fn aim<T>(&self, request: incus::Request<T>, member: &str) -> incus::Request<T> {
         if self.listing.standalone.is_some() {
             request
@@ -199,12 +200,12 @@ impl Snapshot {
             .fleet
             .apps
             .iter()
-            // The containers of a job that has the name of a destroyed app are not that app's.
+            // Skip a destroyed app whose name a job now has, so that the job's containers don't count as the app's.
             .filter(|(name, record)| record.entry.is_some() && !self.fleet.has_job(name));
         let apps: BTreeMap<&str, Observation> = declared
             .map(|(name, _)| (name.as_str(), self.app(name)))
             .collect();
-        // An app may have succeeded a destroyed job of the same name.
+        // Skip a destroyed job whose name an app now has.
         let jobs = self.fleet.jobs.iter().filter(|(name, job)| {
             let entry = job.entry.as_ref();
             let record = self.fleet.apps.get(*name);

@@ -90,8 +90,8 @@ pub(crate) async fn of_rollout(
 /// Prepares a stopped workload for its start: writes the names of other apps into its hosts file, and gives its shared
 /// volumes their first owner and content.
 ///
-/// If the start may add files to a volume, returns the stack's lock. Hold it until the workload runs, so that no other app
-/// starts with a part of the files, or sets an owner that the copy then replaces.
+/// If the start may add files to a volume, returns the stack's lock. Hold it until the workload runs, so that no other
+/// app starts with only some of the files, or sets an owner that the copy then replaces.
 pub(crate) async fn before_start(
     fence: &Fence<'_>,
     spec: &AppSpec,

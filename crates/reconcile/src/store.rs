@@ -1,4 +1,5 @@
-//! Stores documents in the fleet project, as one immutable profile per revision.
+//! Stores documents in the fleet project, the Incus project whose profiles hold the desired state and our records. Each
+//! revision is one immutable profile.
 //!
 //! A writer claims a revision number by creating its profile and then checking that no higher one exists. `If-Match` is
 //! not used, because two writers within milliseconds both succeed.
@@ -70,7 +71,7 @@ pub(crate) async fn last_fleet(cluster: &Cluster) -> Option<Arc<Fleet>> {
     cluster.shared::<SingleFlight<Fleet>>().last().await
 }
 
-/// Reads a fleet that has only the latest data record of `unit`. That costs Incus a tenth of the whole fleet.
+/// Returns a `Fleet` that holds only the latest data record of `unit`. For Incus, this costs a tenth of a full read.
 pub(crate) async fn read_data(cluster: &Cluster, unit: &Unit) -> Result<Fleet, Error> {
     let (project, key) = (&cluster.fleet_project, unit.key());
     loop {
@@ -301,7 +302,7 @@ pub async fn finish(
 /// Checks that no newer revision than `name` exists. A rollout that wrote no record must call this before it ends.
 ///
 /// # Errors
-/// `StoreError::Overtaken` if it is not.
+/// `StoreError::Overtaken` if `name` is not the highest revision.
 pub(crate) async fn still_highest(cluster: &Cluster, name: &RevisionName) -> Result<(), Error> {
     check_highest(&names(cluster).await?, name)
 }
@@ -390,7 +391,7 @@ async fn create(cluster: &Cluster, name: &RevisionName, keys: Keys) -> Result<()
                 .send(profile::get(project, &profile_name))
                 .await
             {
-                // The agent may have added its marks meanwhile.
+                // Compare only our own keys, because the agent may have added keys in the meantime.
                 Ok(there)
                     if keys
                         .iter()

@@ -1,4 +1,4 @@
-//! Tracks leases, traffic counters and routes to workloads across the passes of a rollout.
+//! Tracks the DHCP leases and traffic counters of workloads, and the routes to them, across the passes of a rollout.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};

@@ -97,7 +97,8 @@ struct Writer<'a> {
     owner: String,
     listen: &'a ForwardKey,
     is_on_host: bool,
-    /// Whether a machine can bring open connections. An evacuated member keeps its forward until the machine returns.
+    /// Whether a migrating VM can arrive with open connections. An evacuated member keeps its forward until the VM
+    /// returns.
     needs_snat: bool,
 }
 

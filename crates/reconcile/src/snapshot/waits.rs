@@ -1,4 +1,5 @@
-//! Reads the operations and images from which `domain_workloads::rollout::waits` tells what each rollout waits for.
+//! Reads Incus's operations and images. `domain_workloads::rollout::waits` uses them to tell what each rollout is
+//! waiting for.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +11,7 @@ use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::{clock, image};
 
-/// Returns the waits by app. Sends two requests, and none if no rollout runs.
+/// Returns what each app's rollout is waiting for. Sends two requests, or none if no rollout is running.
 pub async fn read(
     cluster: &Cluster,
     view: &FleetView<'_>,

@@ -47,12 +47,13 @@ pub(super) async fn prepare(
     match decision {
         FirstContent::Nothing => {}
         FirstContent::Present => volume::unmark_new(fence, at).await?,
-        // The volume's keys don't get this owner, so the first writer that doesn't run as root still gets the volume.
+        // Don't record this owner in the volume's config keys, so that the first non-root writer can still become the
+        // owner.
         FirstContent::OwnerOnly(owner) => {
             volume::set_top_folder(fence, at, Some(owner), None).await?
         }
         FirstContent::Copy(owner, mode) => {
-            // Incus copies the owner and the mode of the workload's folder, too.
+            // Set them on the workload's folder, because Incus also copies that folder's owner and mode to the volume.
             let (ids, bits) = (Some(owner.ids()), mode.map(|mode| mode.0));
             fence
                 .send(file::set_owner_and_mode(

@@ -1,4 +1,5 @@
-//! Gives the folders of `subpath` their owner. `domain_workloads::stack::subpath` decides.
+//! Sets the owner of the folders that apps mount from a shared volume with `subpath`.
+//! `domain_workloads::stack::subpath` decides.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +17,7 @@ use crate::error::Error;
 use crate::store;
 use crate::volume::{sftp_location, wait_for_id_map};
 
-/// Tells Incus how to create the folders of a stopped workload. Returns whether the workload has any.
+/// Tells Incus how to create the `subpath` folders of a stopped workload. Returns whether the workload has any.
 pub(super) async fn prepare(
     fence: &Fence<'_>,
     workload: &Instance,
@@ -39,7 +40,7 @@ pub(super) async fn prepare(
     Ok(!disks.is_empty())
 }
 
-/// Passes the folders that Incus has created for root to the volume's first owner.
+/// Gives the `subpath` folders that Incus created as root to the volume's first owner.
 pub(super) async fn set_first_owner(
     fence: &Fence<'_>,
     stack: &str,

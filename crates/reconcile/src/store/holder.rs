@@ -1,4 +1,5 @@
-//! The record `holder.<unit>.r<N>` of a network lease. Its numbers never begin again, so the last record stays.
+//! Writes the profile `holder.<unit>.r<N>`, the record of a unit's network lease. While that lease lasts, a member
+//! passes the unit's packets. The numbers never restart, so the last record is never deleted.
 
 use domain_fleet::store::entry::{Kind, RevisionName};
 use domain_fleet::store::network_lease::HolderRecord;
@@ -10,7 +11,7 @@ use crate::clock;
 use crate::cluster::Cluster;
 use crate::error::Error;
 
-/// Creates the record `epoch`. `Ok` means that a later read has shown it as the highest one.
+/// Creates the record with the number `epoch`. `Ok` means that a later read showed it as the highest one.
 pub(crate) async fn write(
     cluster: &Cluster,
     unit: &Unit,
@@ -25,7 +26,7 @@ pub(crate) async fn write(
     let mut keys = encode(record)?;
     keys.insert(WRITER.to_owned(), clock::writer());
     let names = claim_revision(cluster, &name, keys).await?;
-    // The next write deletes what is left.
+    // Ignore an error, because the next write deletes any leftover.
     let _ = prune(cluster, &names, &name).await;
     Ok(())
 }

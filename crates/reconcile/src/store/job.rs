@@ -1,4 +1,5 @@
-//! The entry of a job. Each revision has its own secrets, because `secret.<name>.r<N>` belongs to an app.
+//! Publishes the entry of a job. Each revision holds its own secrets, because the profiles `secret.<name>.r<N>` belong
+//! to apps.
 
 use domain_fleet::store::entry::Entry;
 use domain_fleet::store::entry::keys::secret_keys;

@@ -1,4 +1,5 @@
-//! Remembers whether a cluster has kept root disks. Most have none, and their lists of volumes need no request for them.
+//! Remembers whether a cluster has kept root disks. Most have none, so listing their volumes can skip the request for
+//! them.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -7,7 +8,8 @@ use domain_fleet::root_disk::{carrier, kept};
 use domain_fleet::store::{AppRecord, Fleet};
 use domain_spec::app::AppSpec;
 
-/// Each read of the fleet or of the instances updates this. So one of them must come before a list of volumes.
+/// Whether a kept root disk has been seen. Each read of the fleet or of the instances updates this, so do one of these
+/// reads before listing volumes.
 #[derive(Default)]
 pub(crate) struct Presence(AtomicBool);
 

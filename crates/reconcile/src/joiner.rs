@@ -1,4 +1,5 @@
-//! The client certificate with which the agent joins machines.
+//! Loads and validates the joiner certificate: the client certificate with which the agent joins machines to the
+//! cluster.
 
 use domain_spec::agent::AgentSettings;
 use domain_spec::value::issue::{Issue, attribute};
@@ -15,7 +16,7 @@ pub(crate) fn identity(settings: &AgentSettings) -> Result<Option<Identity>, Ide
     Identity::from_pem(certificate, settings.joiner_key().map(|key| key.expose()))
 }
 
-/// Refuses a key that doesn't fit the certificate, and the provider's own key.
+/// Rejects a joiner key that doesn't match the certificate, or that is the provider's own key.
 pub(crate) fn check(cluster: &Cluster, settings: &AgentSettings) -> Option<Issue> {
     let (summary, reason) = match identity(settings) {
         Ok(Some(joiner)) if cluster.client.has_key_of(&joiner) => (

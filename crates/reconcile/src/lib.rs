@@ -1,7 +1,7 @@
 //! The reconcile loops that the provider and the agent share: observe the cluster, let `domain` decide, record the
 //! decision in the fleet project, and execute it. Start reading at [`app::apply`].
 //!
-//! The modules form floors, which `docs/contributing/architecture.md` draws.
+//! The modules form layers, which `docs/contributing/architecture.md` shows as "floors".
 //! Decisions belong in `domain`, OpenTofu code in `provider`, and wire formats in `incus`.
 
 mod admission;

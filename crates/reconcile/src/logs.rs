@@ -1,4 +1,5 @@
-//! Reads kept logs through Incus.
+//! Reads kept logs through the Incus API. A kept log is a workload's console output, which LXC writes to a file (a
+//! segment) in the instance's log folder.
 
 pub(crate) mod lxc;
 mod reader;
@@ -22,7 +23,8 @@ use crate::store::AppRecord;
 
 pub use reader::Reader;
 
-/// Much more than an error quotes, so that no quoted secret is cut in half.
+/// How many bytes to read from the end of a log. This is much more than an error quotes, so that redaction doesn't miss
+/// a secret that is cut in half.
 const LAST_OUTPUT: usize = 128 << 10;
 
 /// The log of one generation.
@@ -33,7 +35,7 @@ pub struct Segment {
     pub generation: u64,
     /// The instance whose log folder has the files.
     pub holder: String,
-    /// Whether `holder` writes the segment. Otherwise the segment is complete.
+    /// Whether `holder` itself writes to the segment. Otherwise the segment is complete and no longer grows.
     pub is_own: bool,
 }
 

@@ -76,7 +76,7 @@ pub struct ApplyRequest {
     pub declaration: Json,
     /// If `false`, the apply leaves a machine that is not ready to the agent.
     pub waits: bool,
-    /// The agent's record, if it has found the machine at another address than the declared one.
+    /// The agent's record, if the agent has found the machine at a different address than the declared one.
     pub found: Option<JoinRecord>,
 }
 

@@ -25,7 +25,7 @@ const PAUSE: Duration = Duration::from_millis(500);
 /// Enough for the run's id and the exit code.
 const STDERR_SIZE: usize = 4096;
 
-/// Returns `words` as a command of `user`, or else of the user of the workload's process.
+/// Builds a command from `words` that runs as `user`, by default as the user of the workload's process.
 async fn command(
     cluster: &Cluster,
     run: &Run,
@@ -74,7 +74,7 @@ pub(super) async fn check_shell(fence: &Fence<'_>, exec: &Exec, run: &Run) -> Re
     }
 }
 
-/// Returns an outcome if the command has certainly not run.
+/// Starts the command. Returns an outcome only if the command has certainly not run.
 pub(super) async fn start(
     fence: &Fence<'_>,
     exec: &Exec,
@@ -91,13 +91,13 @@ pub(super) async fn start(
     .await
     {
         Err(error) if error.is_overtaken() => Err(error),
-        // The workload has just stopped, or stays frozen.
+        // The workload has just stopped, or is still frozen after the retries.
         Err(error) if !error.is_transient() => Ok(Some(Outcome::Abandoned)),
         _ => Ok(None),
     }
 }
 
-/// Returns the id under which Incus has recorded the command, and how far the command has come.
+/// Returns the id under which Incus has recorded the command's output, and the command's progress.
 pub(super) async fn find(
     cluster: &Cluster,
     run: &Run,
@@ -172,7 +172,7 @@ pub(super) async fn output(
 
 pub(super) async fn delete_output(cluster: &Cluster, run: &Run) -> Result<(), Error> {
     if let Some((id, _)) = find(cluster, run).await? {
-        // Only stderr identifies the files, so it goes last.
+        // Delete stderr last, because only its content identifies the run's files.
         for stream in [Stream::Stdout, Stream::Stderr] {
             ignore_not_found(
                 cluster

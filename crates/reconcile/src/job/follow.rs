@@ -1,4 +1,5 @@
-//! Follows a run to its end. Each turn reads the stored record, so several processes may follow one run.
+//! Follows a run of a job: polls it until it ends, and cleans up after it. Each iteration reads the stored record, so
+//! several processes (followers) may follow one run.
 
 use core::time::Duration;
 
@@ -24,17 +25,17 @@ use crate::logs::lxc;
 use crate::store::{history, series};
 use crate::{clock, snapshot, workload};
 
-/// No event marks the end of a command, so the pauses grow from the first value to the second.
+/// No event marks the end of a command, so we poll. The interval grows from `MIN_PAUSE` to `MAX_PAUSE`.
 const MIN_PAUSE: Duration = Duration::from_millis(200);
 const MAX_PAUSE: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Until {
-    /// The job has no current run, or a later one than at first.
+    /// The job has no current run, or a later run has replaced the one that was current at first.
     Ended,
     /// The run with this number has ended.
     RunEnded(u64),
-    /// Like `Ended`, but without waiting for a run that is under way.
+    /// Like `Ended`, but returns instead of waiting for a run that is still in progress.
     Blocked,
 }
 
@@ -45,7 +46,7 @@ enum Turn {
     Wait(String),
 }
 
-/// Returns whether the run has ended.
+/// Follows the job's run until the condition `until` holds. Returns whether the run has ended.
 pub(super) async fn follow(context: &Context, name: &str, until: Until) -> Result<bool, JobError> {
     let mut events = EventWaiter::listen(&context.cluster).await;
     let mut retries = RetryBudget::default();
@@ -76,7 +77,8 @@ pub(super) async fn follow(context: &Context, name: &str, until: Until) -> Resul
                     () = context.deadline.expired() => {}
                 }
             }
-            // Another follower has made this step. An agent that has lost its role must stop.
+            // Another follower has already executed this step. Continue, unless this is an agent that has lost its
+            // role.
             Err(error) if error.is_overtaken() => Fence::new(context).check_role().await?,
             // Another follower is stopping the container.
             Err(Error::Incus(error)) if error.is_instance_busy() => {
@@ -90,7 +92,7 @@ pub(super) async fn follow(context: &Context, name: &str, until: Until) -> Resul
 struct Watch<'a> {
     context: &'a Context,
     name: &'a str,
-    /// The run to follow; at first `None` for the current one.
+    /// The number of the run to follow. If `None`, the first iteration sets it to the current run.
     number: Option<u64>,
     began: Instant,
     /// The status of the run's instance, and when it has last changed.

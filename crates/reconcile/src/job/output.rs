@@ -1,4 +1,5 @@
-//! Reads the output of a run, and keeps its end in the fleet project. The container is deleted afterwards.
+//! Reads the output of a run, and stores the last part in the fleet project, because the run's container is deleted
+//! afterwards.
 
 use domain_fleet::job::record::{Output, Run};
 use domain_fleet::store::Fleet;
@@ -11,14 +12,15 @@ use crate::error::Error;
 use crate::logs;
 use crate::store::note;
 
-/// Returns the output of a run that has not been cleaned up; `None` if there is none to read. It has no secrets.
+/// Returns the output of a run that has not been cleaned up, with secrets redacted. Returns `None` if there is none to
+/// read.
 pub async fn current_output(
     cluster: &Cluster,
     fleet: &Fleet,
     name: &str,
     run: &Run,
 ) -> Result<Option<Output>, Error> {
-    // Read more than stays, so that no secret is cut in half.
+    // Read more than we keep, so that redaction doesn't miss a secret that is cut in half.
     let text = match run.exec {
         Some(_) => exec::output(cluster, run, 2 * Output::LIMIT).await?,
         None => of_container(cluster, run).await?,
@@ -46,7 +48,7 @@ async fn of_container(cluster: &Cluster, run: &Run) -> Result<Option<String>, Er
         .send(instance::console_log(&cluster.project, &run.instance))
         .await
     {
-        // Incus answers 500 for the console of a container whose kept log has not begun.
+        // Incus returns 500 for the console of a container that has a kept log but has not begun to write it.
         Err(error) if error.is_not_found() || error.status() == Some(500) => Ok(None),
         console => Ok(Some(console?)),
     }

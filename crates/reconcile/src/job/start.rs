@@ -1,4 +1,4 @@
-//! Begins a run: records it, prepares it, records its start, and starts it.
+//! Begins one run of a job: records the run, prepares it, records its start, and starts it.
 
 use core::time::Duration;
 
@@ -23,10 +23,10 @@ use crate::{clock, snapshot, store};
 
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// How often a person's process begins again after a run was abandoned.
+/// The maximum number of attempts that an apply or the CLI makes if runs are abandoned before they start.
 const ATTEMPTS: usize = 3;
 
-/// Makes one run, which counts whether it succeeds or not.
+/// Runs the job once, and returns the run whether it has succeeded or failed. Retries only an abandoned run.
 pub(super) async fn run_to_end(
     context: &Context,
     name: &str,
@@ -43,7 +43,7 @@ pub(super) async fn run_to_end(
     })
 }
 
-/// Makes one run. Returns `None` if it was abandoned before its start.
+/// Makes one attempt to run the job. Returns `None` if the run was abandoned before its start.
 pub(super) async fn attempt(
     context: &Context,
     name: &str,
@@ -58,7 +58,8 @@ pub(super) async fn attempt(
                 && starter.run.started_at.is_none()
                 && context.agent().is_none() =>
         {
-            // Any process abandons a run that has not started. Until then, it would block moves.
+            // Following a run that has not started abandons it. Do that now, because the run would block moves until
+            // another process does.
             let context = Context::new(&context.cluster, &Deadline::for_rollback());
             Box::pin(follow(&context, name, Until::RunEnded(starter.run.number))).await?;
             return Err(JobError::Failed {
@@ -80,7 +81,7 @@ pub(super) async fn attempt(
     }
 }
 
-/// The process that has begun a run. No other one starts it.
+/// The state of the process that has created a run. No other process starts that run.
 struct Starter {
     context: Context,
     job: JobRecord,
@@ -91,7 +92,7 @@ struct Starter {
 }
 
 impl Starter {
-    /// Returns `None` if another process was faster.
+    /// Records a new run. Returns `None` if another process has recorded one first.
     async fn begin(
         context: &Context,
         name: &str,
@@ -140,7 +141,7 @@ impl Starter {
             author: context.author(),
         };
         let run = start::plan(&view, (job, spec), &seen, request).map_err(blocked)?;
-        // The agent has neither the provider's pools nor its logins.
+        // Use the storage pools and registry logins stored with the job, because the agent doesn't have the provider's.
         let info = job
             .entry
             .as_ref()
@@ -185,7 +186,8 @@ impl Starter {
         let outcome = match Box::pin(self.prepare()).await {
             Ok(()) => Box::pin(self.launch()).await?,
             Err(error) if error.is_overtaken() => return Err(error),
-            // The agent tries again, and a person's process that is cancelled doesn't spoil the status.
+            // Don't record these errors as a failed run: the agent retries, and a cancelled apply or CLI command must
+            // not mark the job as failed.
             Err(error)
                 if self.context.deadline.is_expired()
                     || error.is_unanswered() && self.context.agent().is_some() =>
@@ -238,7 +240,7 @@ impl Starter {
             .map_err(Error::refused)
     }
 
-    /// Returns an outcome if the program has certainly not run.
+    /// Records the start, and starts the program. Returns an outcome only if the program has certainly not run.
     async fn launch(&mut self) -> Result<Option<Outcome>, Error> {
         let cluster = self.context.cluster.clone();
         let fleet = store::known_fleet(&cluster).await?;

@@ -1,4 +1,4 @@
-//! Reads the log of LXC, which has the errors of a start and the exit code.
+//! Reads LXC's own log of an instance, which contains start errors and the exit code.
 
 use domain_spec::app::Kind;
 use domain_spec::app::oci::exit::{self, ExitCode};

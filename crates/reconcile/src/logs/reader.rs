@@ -1,4 +1,5 @@
-//! Reads a segment, and then only what was added to it, also across rotations.
+//! Reads a log segment (the log of one generation) incrementally: the first call returns everything, and later calls
+//! return only new entries, even across rotations.
 
 use domain_spec::logs::{ROTATED, TIMES};
 use domain_spec::value::moment::Moment;
@@ -11,7 +12,7 @@ use crate::clock;
 use crate::cluster::Cluster;
 use crate::error::Error;
 
-/// Each read repeats this many known bytes. If they differ, LXC has rotated the file.
+/// Each read fetches this many bytes of the previous read again. If they differ, LXC has rotated the file.
 const OVERLAP: usize = 256;
 
 #[derive(Default)]
@@ -49,11 +50,11 @@ impl Reader {
             }
             current = get("", 0).await?.unwrap_or_default();
         }
-        // The next call reads a file that LXC has just created.
+        // LXC has just created the new file, and it is still empty. Leave it for the next call.
         if current.bytes.is_empty() && self.offset > 0 {
             return Ok(Vec::new());
         }
-        // If LXC has rotated between the two reads, the older file begins with the newer one.
+        // If LXC has rotated between our two reads, `older` begins with the bytes of `current`. Ignore it then.
         let older = get(ROTATED, 0)
             .await?
             .filter(|older| current.bytes.is_empty() || !older.bytes.starts_with(&current.bytes));
@@ -61,7 +62,7 @@ impl Reader {
         Ok(self.restart(older, &current, &String::from_utf8_lossy(&times.bytes)))
     }
 
-    /// Holds an unfinished line back for one call, if the segment `may_grow`.
+    /// Parses newly appended bytes. If the segment `may_grow`, holds an unfinished last line back for one call.
     fn append(&mut self, new: &[u8], may_grow: bool) -> Vec<Entry> {
         let finished = new
             .iter()
@@ -77,7 +78,7 @@ impl Reader {
         parse::entries(&new[..end], &[], clock::now())
     }
 
-    /// Continues with another current file.
+    /// Starts over with a new current file, on the first read or after a rotation.
     fn restart(&mut self, older: Option<Part>, current: &Part, times: &str) -> Vec<Entry> {
         let modified = |part: &Part| Moment(part.modified.as_millisecond() + 999);
         let whole = |part: &Part, after| {

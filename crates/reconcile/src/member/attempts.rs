@@ -34,15 +34,15 @@ pub struct Attempts {
     /// The value of `asked_to_join` before the current step, restored if the step fails.
     asked_before: bool,
     steps: u32,
-    /// The evacuations that have failed because an instance was busy.
+    /// The number of evacuations that have failed because an instance was busy.
     busy_evacuations: u32,
     /// Whether this operation has deleted standby copies.
     has_deleted_copies: bool,
-    /// The removals that have failed because the agent had begun another copy.
+    /// The number of removals that have failed because the agent had begun another copy.
     late_copies: u32,
     /// Whether a pass returns before it enters a new state, so that the caller can show that state.
     announces: bool,
-    /// The keyword of the last state that a pass has returned for.
+    /// The keyword of the last state that a pass has announced to the caller.
     announced: &'static str,
 }
 
@@ -138,7 +138,8 @@ impl Attempts {
             Step::DeleteVolume { volume, .. } if message.contains("in use") => {
                 self.busy_volumes.insert(volume.clone());
             }
-            // Incus gives up if it can't stop an instance at once, and an agent changes its own instance after a hand-over.
+            // Retry, because Incus fails the evacuation if it can't stop an instance at once. An agent's instance can
+            // be busy, because an agent modifies it after a hand-over.
             Step::Evacuate { .. }
                 if message.contains("is busy") && self.busy_evacuations < MAX_BUSY_EVACUATIONS =>
             {

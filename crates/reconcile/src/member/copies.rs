@@ -1,4 +1,5 @@
-//! Reads the standby copies and the retired volumes of a member that leaves the cluster. `domain_protection::disposal` decides which may go.
+//! Reads the standby copies and the retired volumes of a member that leaves the cluster. `domain_protection::disposal`
+//! decides which of them may be deleted.
 
 use domain_fleet::unit::Unit;
 use domain_fleet::volume_copy::{DATA_OF, Role, StoredVolume};
@@ -9,7 +10,7 @@ use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::protection::rescue::with_inventory;
 
-/// Fills in the `copies` of `member`, and whether it `receives` one.
+/// Sets `member.copies`, and sets `member.receives` to the unit that is being copied to the member now, if any.
 pub(super) async fn observe(cluster: &Cluster, member: &mut Member) -> Result<(), Error> {
     with_inventory(cluster, |inventory| {
         let fleet = inventory.fleet;

@@ -1,4 +1,5 @@
-//! Evacuates or restores a member for `homelabctl`, with the steps that a declared `state` has.
+//! Evacuates or restores a member for `homelabctl`. It uses the same steps as an apply that declares the member's
+//! `state`.
 
 use domain_fleet::member::State;
 use domain_fleet::unit::Unit;
@@ -34,7 +35,8 @@ pub async fn plan(cluster: &Cluster, name: &str, state: State) -> Result<Plan, E
         is_done: next == Next::Done,
         ..Plan::default()
     };
-    // The other units are listed only if they can move. An unfinished move fails each dry run, until the step has ended it.
+    // Check only the units that must move: the others are in `units` only if they can move. Skip a unit with an
+    // unfinished move, which fails every dry run until the step has ended that move.
     let must_move = |unit: &Unit| unit.allows_stop(&fleet) && !fleet.moves.contains_key(unit);
     for unit in units.into_iter().filter(must_move) {
         let issues = moves::obstacles_to_leaving(cluster, &unit, name).await?;

@@ -61,7 +61,7 @@ pub(super) async fn all(
     may_evacuate: bool,
 ) -> Result<(Observation, Option<ClusterSnapshot>), Error> {
     let observed = Box::pin(once(cluster, spec, attempts, may_evacuate)).await;
-    // The first machine may have formed the cluster meanwhile.
+    // Observe again if the first machine has formed the cluster meanwhile.
     if Box::pin(cluster.client.follow_first_use()).await {
         return Box::pin(once(cluster, spec, attempts, may_evacuate)).await;
     }
@@ -152,9 +152,9 @@ pub async fn read_members(cluster: &Cluster) -> Result<Option<MembersSnapshot>, 
             .get(name)
             .and_then(|entry| Some(entry.spec.as_ref()?.os.sections()))
     };
-    // A section that can't be read shows no drift, like a member that doesn't answer.
+    // Ignore errors: a section that can't be read shows no drift, just like a member that doesn't answer.
     join_all(view.seen.members.iter_mut().map(|member| {
-        // The update section says whether a member reboots by itself.
+        // Always read the update section, which says whether a member reboots by itself.
         let sections = declared(&member.name)
             .into_iter()
             .flatten()

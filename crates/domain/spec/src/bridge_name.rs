@@ -1,14 +1,15 @@
-//! The names of the bridges that we create for apps, isolated stacks and private networks.
+//! The names of the bridges that we create for apps, isolated stacks and private networks. Each name contains a hash of
+//! the bridge's owner: the app, the stack or the network.
 
 use crate::service::stable_hash;
 
 /// The start of the name of each of our bridges.
 const PREFIX: &str = "homelab-";
 
-/// The start of the name of an isolated stack's bridge. Its firewall matches this.
+/// The name prefix of an isolated stack's bridge. The stack's firewall rules match on it.
 const STACK_PREFIX: &str = "homelab-s";
 
-/// The start of the owner that stands for a stack. No name of an app has a dot.
+/// The prefix that marks a bridge's owner as a stack. It can't collide with an app, because app names have no dot.
 pub(crate) const STACK_OWNER: &str = "stack.";
 
 /// The start of the name of a private network's bridge.
@@ -45,7 +46,7 @@ pub fn is_of_apps(name: &str) -> bool {
     has_id(PREFIX, 7) || has_id(STACK_PREFIX, 6)
 }
 
-/// Returns what stands for a stack where the functions for bridges take the name of an app.
+/// Returns the owner name of a stack, to pass to the bridge functions in place of an app's name.
 pub fn stack_owner(stack: &str) -> String {
     format!("{STACK_OWNER}{stack}")
 }
@@ -54,7 +55,7 @@ pub fn of_stack(project: &str, stack: &str) -> String {
     of(&format!("{project}/{}", stack_owner(stack)))
 }
 
-/// Returns what stands for a private network where the functions for bridges take the name of an app.
+/// Returns the owner name of a private network, to pass to the bridge functions in place of an app's name.
 pub fn network_owner(network: &str) -> String {
     format!("{NETWORK_OWNER}{network}")
 }

@@ -5,7 +5,8 @@
 
 use core::fmt;
 
-/// Incus passes the variables of the app to its hooks, so they need a `PATH` of their own. The last folder is that of NixOS.
+/// The `PATH` of all hooks. They must set their own, because Incus passes the app's environment variables to them. The
+/// last folder is for NixOS.
 const PATH: &str =
     "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/run/current-system/sw/bin";
 
@@ -32,7 +33,7 @@ impl Event {
     }
 }
 
-/// The code of a hook. The head of each file names its variables.
+/// A shell script for a hook. The header of each script file lists the variables that it reads.
 #[derive(Debug, Clone, Copy)]
 pub struct Script(&'static str);
 
@@ -60,7 +61,8 @@ impl Script {
     pub const PREPARE_LEASES: Self = Self(include_str!("hook/prepare_leases.sh"));
 }
 
-/// The name by which a `pre-start` hook is found again. Agents of all releases look for the same text.
+/// A marker in a `pre-start` hook, by which code finds the hook in `raw.lxc` later. Agents of all releases search for
+/// the same text.
 #[derive(Debug, Clone, Copy)]
 pub struct Mark(&'static str);
 
@@ -72,7 +74,7 @@ impl Mark {
     pub const PRIVATE: Self = Self("homelab-private");
     pub const HAIRPIN: Self = Self("homelab-hairpin");
 
-    /// Returns the words after the mark; `None` if `line` is no hook with this mark.
+    /// Returns the words after the mark; `None` if `line` is not a hook with this mark.
     pub fn words(self, line: &str) -> Option<impl Iterator<Item = &str>> {
         let rest = line
             .strip_prefix("lxc.hook.pre-start = /bin/sh -c ': ")?
@@ -85,7 +87,7 @@ impl Mark {
     }
 }
 
-/// A line of `raw.lxc`. It has the exit code of its last script.
+/// A builder for one hook, which is one line of `raw.lxc`. The hook exits with the exit code of its last script.
 #[derive(Debug, Clone)]
 #[must_use]
 pub struct Hook {
@@ -99,7 +101,7 @@ impl Hook {
         Self { event, code }
     }
 
-    /// Begins a `pre-start` hook from which [`Mark::words`] reads `words`.
+    /// Begins a `pre-start` hook that carries `mark` and `words`. [`Mark::words`] reads them back.
     pub fn marked(mark: Mark, words: impl IntoIterator<Item = String>) -> Self {
         let words = String::from_iter(words.into_iter().map(|word| format!(" {}", quote(&word))));
         let mut hook = Self::new(Event::PreStart);
@@ -107,7 +109,7 @@ impl Hook {
         hook
     }
 
-    /// Sets a variable for the scripts that follow. The shell never takes `value` for code.
+    /// Sets a variable for the scripts that follow. `value` is quoted, so the shell never executes it.
     pub fn set(mut self, name: &'static str, value: &str) -> Self {
         self.code.push(format!("{name}={};", quote(value)));
         self
@@ -131,7 +133,7 @@ impl fmt::Display for Hook {
     }
 }
 
-/// Writes `text` as one word of the shell. Control characters become spaces, because LXC reads lines.
+/// Quotes `text` as a single shell word. Control characters become spaces, because LXC's configuration is line-based.
 fn quote(text: &str) -> String {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "._/:@+-".contains(letter);
     if !text.is_empty() && text.chars().all(is_plain) {
@@ -147,7 +149,7 @@ fn quote(text: &str) -> String {
     quoted + "\""
 }
 
-/// Joins the lines of a script or of a file for nft, without its comments.
+/// Joins the lines of a script or an nftables file into one line, without the comments.
 pub fn one_line(text: &str) -> String {
     let lines = text.lines().map(str::trim);
     Vec::from_iter(lines.filter(|line| !line.is_empty() && !line.starts_with('#'))).join(" ")

@@ -17,7 +17,8 @@ pub use config::{Healthcheck, ImageConfig};
 pub use oci::{OciName, Version};
 pub use server::{ImageServer, Protocol};
 
-/// Warns that an app is about to use an image that Incus has only cached. No request makes such an image permanent.
+/// Warns that an app is about to use an image that Incus has only cached, and will delete. The Incus API can't make
+/// such an image permanent.
 pub fn expiry_warning(app: &str, fingerprint: &str, project: &str) -> Issue {
     Issue::new(
         attribute("image"),

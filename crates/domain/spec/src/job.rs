@@ -1,8 +1,8 @@
-//! A job is a container that runs to its end, or a command in a running app. It runs in an apply, on a schedule, or at a
-//! person's request. `docs/contributing/decisions/jobs.md` has the design.
+//! The spec of a job: a container that runs to completion, or a command in a running app. A job runs during an apply,
+//! on a schedule, or on demand. `docs/contributing/decisions/jobs.md` has the design.
 //!
-//! Jobs and apps share one set of names. So the instance of a run has the name and the keys of a workload, and the number of
-//! the run is its generation.
+//! Jobs and apps share one namespace. So the Incus instance of a run is named and labelled like an app's workload, with
+//! the number of the run as its generation.
 
 pub mod declared;
 mod schedule;
@@ -18,7 +18,7 @@ use crate::value::hex::hex;
 
 pub use schedule::Schedule;
 
-/// The desired state of a job, as published in `job.<name>.r<N>`.
+/// The desired state of a job, as stored in the Incus profile `job.<name>.r<N>`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct JobSpec {
@@ -52,7 +52,7 @@ pub struct Exec {
 }
 
 impl JobSpec {
-    /// Returns a hash of all fields whose change runs a job without a schedule again.
+    /// Returns a hash of the action and the triggers. A job without a schedule runs again when this hash changes.
     pub fn hash(&self) -> String {
         let action = match &self.action {
             Action::Container(spec) => serde_json::json!(spec.hash()),

@@ -43,7 +43,7 @@ impl Process {
         *self == Self::default()
     }
 
-    /// Returns the user, unless it is written as numbers.
+    /// Returns the user if it contains a name, which must be looked up in the image. Returns `None` for numeric ids.
     pub fn user_name(&self) -> Option<&UserName> {
         match self.user.as_ref()? {
             User::Named(name) => Some(name),

@@ -1,8 +1,9 @@
-//! Files that change in a running workload, without a new generation.
+//! Reloads: changes to a file in a running workload, which don't replace the workload with a new generation.
 //!
-//! LXC bind-mounts such a file from the root disk. Before a change, the rollout copies it to a second path, which LXC
-//! mounts over the first if it exists. So a workload that restarts during a reload gets the last proven content, even
-//! if the apply was killed. The rollout deletes the copy when the change has passed its health check.
+//! LXC bind-mounts such a file from the root disk. Before a change, the rollout copies the file to a second path. If
+//! that copy exists at a start, LXC mounts it over the first. So a workload that restarts during a reload gets the last
+//! known good content, even if the apply was killed. The rollout deletes the copy when the change has passed its health
+//! check.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -30,7 +31,7 @@ pub const UNKNOWN_HASHES: &str = "unknown";
 /// How long a reload command may run.
 pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Sends the signal `$0` to the oldest child of process 1. LXC's init doesn't pass SIGHUP on.
+/// Sends the signal `$0` to the oldest child of PID 1, because LXC's init doesn't forward SIGHUP.
 const SIGNAL_CHILD: &str = r#"for file in /proc/[0-9]*/status; do
     pid=${file#/proc/} && pid=${pid%/*}
     while read -r key value; do
@@ -74,7 +75,8 @@ pub struct ChangedFile {
     pub command: Vec<String>,
 }
 
-/// Returns the path of the copy that replaces the file `stored` at a start.
+/// Returns the path of the copy with the previous content. If the copy exists at a start, LXC mounts it over the file
+/// `stored`.
 pub fn previous_path(stored: &str) -> String {
     format!("{stored}.previous")
 }
@@ -94,7 +96,7 @@ pub fn commands(files: &[ChangedFile]) -> Vec<&[String]> {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObservedFiles {
     pub hashes: String,
-    /// The files of a reload that is neither kept nor reverted yet.
+    /// The files of a reload in progress, which has been neither accepted nor reverted yet.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unfinished: Vec<ChangedFile>,
 }

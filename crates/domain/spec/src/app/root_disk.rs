@@ -1,4 +1,5 @@
-//! `root_disk = { keep = true }`: the workload changes in place, and its root disk counts as one of the app's volumes.
+//! Supports `root_disk = { keep = true }`. Such an app's workload is updated in place instead of being replaced, and
+//! its root disk counts as one of the app's volumes.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -9,7 +10,8 @@ use serde::{Deserialize, Serialize};
 use super::keys::EVACUATE;
 use super::{AppSpec, Health, KEY_PREFIX, Kind, Volume, VolumeClass};
 
-/// The key of the root disk among an app's volumes. A name in `volumes` can't have an underscore.
+/// The key of the root disk among an app's volumes. It can't collide with a name in `volumes`, which can't have an
+/// underscore.
 pub const ROOT_DISK: &str = "root_disk";
 
 /// The config key with the [`restart_hash`](AppSpec::restart_hash) of a workload.
@@ -47,7 +49,8 @@ impl AppSpec {
         let mut all = Cow::Borrowed(&self.volumes);
         if self.keeps_root_disk() {
             let disk = Volume {
-                // All volumes have one class, and the root disk follows them into a shared pool.
+                // All volumes of an app have the same class, so the root disk takes theirs. It is in a shared pool if
+                // they are.
                 class: all
                     .values()
                     .next()
@@ -62,7 +65,7 @@ impl AppSpec {
         all
     }
 
-    /// Returns a hash of the settings that reach a kept workload only through a restart.
+    /// Returns a hash of the settings whose change requires a restart of a workload that keeps its root disk.
     pub fn restart_hash(&self) -> String {
         let (mut spec, kind) = (self.clone(), self.workload.kind);
         (spec.health, spec.placement) = (Health::default(), None);
@@ -92,7 +95,8 @@ impl Kind {
         }
     }
 
-    /// Whether a running instance can get or lose this device. A guest configures its network cards only at a boot.
+    /// Whether this device can be added to or removed from a running instance. A NIC can't, because a guest configures
+    /// its NICs only at boot.
     pub fn is_hotpluggable(self, device: &BTreeMap<String, String>) -> bool {
         let text = |key: &str| device.get(key).map_or("", String::as_str);
         match text("type") {

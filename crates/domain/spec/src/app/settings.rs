@@ -1,10 +1,10 @@
-//! The settings of a declaration that need an API extension of Incus.
+//! Lists the attributes of an app that need an API extension of Incus, and so a minimum Incus version.
 
 use super::{AppSpec, SHM};
 use crate::app::networking::Networking;
 use crate::value::issue::Step;
 
-/// An app attribute that not every supported Incus can execute.
+/// An app attribute that only some of the supported Incus versions implement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Setting {
     /// The attribute, such as `workload.command`.
@@ -30,8 +30,8 @@ impl Extension {
     /// Disk devices with `initial.copy`.
     pub const INITIAL_COPY: Self = Self::new("disk_initial_copy", "7.0.2");
 
-    /// `systemd.credential.*` in files. An earlier Incus puts the values into the arguments of QEMU. The change has no
-    /// extension, so this names one that came with it or later.
+    /// Incus passes `systemd.credential.*` in files. An earlier Incus puts the values into the arguments of QEMU. That
+    /// change has no extension of its own, so this uses one from the same or a later version.
     pub const CREDENTIAL_FILES: Self = Self::OCI_NETWORK;
 
     /// SFTP for custom volumes.
@@ -66,7 +66,7 @@ impl AppSpec {
             ("workload.tmpfs", tmpfs.keys().any(|path| path != SHM)),
         ];
         let mut mounts = self.stack_volumes.values();
-        // An Incus with `INITIAL_COPY` also creates a missing folder.
+        // `subpath` needs `INITIAL_COPY`, because an Incus with that extension also creates a missing folder.
         let of_volumes = [(
             "volumes.*.subpath",
             mounts.any(|mount| mount.subpath.is_some()),
@@ -80,7 +80,8 @@ impl AppSpec {
 }
 
 impl Networking {
-    /// Returns the attributes that are set. Incus checks all of them from inside a workload.
+    /// Returns the network attributes that are set. Each needs `PORT_FORWARD`, because Incus must reach such an app's
+    /// ports from inside the workload to check them.
     pub fn settings(&self) -> impl Iterator<Item = Setting> {
         let attributes = [
             ("private_networks", !self.private_networks.is_empty()),

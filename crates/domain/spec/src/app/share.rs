@@ -66,7 +66,7 @@ impl Protocol {
         }
     }
 
-    /// Returns the values of `version`.
+    /// Returns the valid values of `version`.
     pub(crate) fn versions(self) -> &'static [&'static str] {
         match self {
             Self::Nfs => &["3", "4", "4.0", "4.1", "4.2"],

@@ -85,7 +85,7 @@ impl Healthcheck {
     }
 }
 
-/// Images also write `data`, `/data/` and `/srv/../data`.
+/// Returns the canonical form of a VOLUME path. Images may write `/data` as `data`, `/data/` or `/srv/../data`.
 pub fn normalize_volume(path: &str) -> String {
     let mut parts = Vec::new();
     for part in path.split('/') {

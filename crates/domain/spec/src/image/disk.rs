@@ -1,4 +1,5 @@
-//! A disk image from a file or a URL. A spec names it by its checksum alone, so another mirror replaces no workload.
+//! A virtual machine's disk image from a file or a URL. A spec identifies it only by its checksum, so switching to
+//! another mirror replaces no workload.
 
 use core::fmt;
 use core::str::FromStr;
@@ -57,7 +58,7 @@ impl FromStr for Url {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let (scheme, rest) = text.split_once("://").ok_or(ParseServerError::Scheme)?;
         let (authority, path_and_query) = rest.split_once('/').unwrap_or((rest, ""));
-        // All protocols have the same rules for an address.
+        // The choice of protocol doesn't matter here, because all protocols validate an address in the same way.
         let server = ImageServer::parse(Protocol::Incus, &format!("{scheme}://{authority}"))?;
         let is_plain = |c: char| c.is_ascii_graphic() && !"\"<>`".contains(c);
         if !path_and_query.chars().all(is_plain) {
@@ -128,8 +129,9 @@ impl Checksum {
         &self.digits
     }
 
-    /// Returns the name of the image in specs and messages. It is part of the spec's hash.
-    /// People recognise its first part from the checksum. The second part changes with any other digit.
+    /// Returns the name of the image in specs and messages. It is part of the spec's hash. The first part is the start
+    /// of the checksum, so that people recognise it. The second part is a hash of the whole checksum, so that every
+    /// digit affects the name.
     pub fn image_name(&self) -> String {
         let hash = hex(&Sha256::digest(self.digits.as_bytes()));
         format!(
@@ -139,7 +141,7 @@ impl Checksum {
         )
     }
 
-    /// Returns the image for a spec. Agents read it as an image of the cluster.
+    /// Returns the image for a spec. To an agent, it looks like an alias in the cluster's own image store.
     pub fn image(&self) -> Image {
         Image::local(ImageReference::Alias(self.image_name()))
     }

@@ -1,4 +1,5 @@
-//! Reads from the log of LXC why a share has kept a container from starting. Incus only says that the start has failed.
+//! Reads LXC's log to explain why an NFS or SMB share has kept a container from starting. Incus only says that the
+//! start has failed.
 
 use super::{Protocol, Share, id_map};
 use crate::app::AppSpec;
@@ -6,13 +7,13 @@ use crate::app::AppSpec;
 /// The start of the line that `mount.sh` appends to the log. The name of the mount and the cause follow.
 const MARK: &str = "homelab-share ";
 
-/// The start of each explanation.
+/// The prefix of each explanation, by which other functions recognise it.
 const SUBJECT: &str = "the share ";
 
-/// The start of a rollout's failure that a share has caused.
+/// The prefix of a rollout's failure message if a share is the cause.
 const NOT_STARTED: &str = "it could not be started, because ";
 
-/// Returns the failure of a rollout, if [`explain`] has written the error of the start.
+/// Returns the rollout's failure message for a start error that came from [`explain`]; `None` for any other error.
 pub fn of_rollout(error: &str) -> Option<String> {
     error
         .starts_with(SUBJECT)
@@ -30,7 +31,7 @@ pub fn is_of_lxc(error: &str) -> bool {
     error.contains("forkstart") || error.contains("forklxc")
 }
 
-/// Returns the share, the cause and the remedy; `None` if no share is the cause.
+/// Returns a message with the share, the cause and the remedy; `None` if no share caused the failed start.
 pub fn explain(spec: &AppSpec, log: &str) -> Option<String> {
     let Some((name, report)) = report(log) else {
         return refused_ids(spec, log);
@@ -57,7 +58,8 @@ fn report(log: &str) -> Option<(&str, &str)> {
     line.split_once(' ')
 }
 
-/// `report` is a word of `mount.sh`, and what `mount` has said about each version that it has tried.
+/// Returns the cause and the remedy. `report` has a keyword from `mount.sh`, followed by the output of `mount` for each
+/// protocol version that it tried.
 fn cause(share: &Share, report: &str) -> String {
     let (word, said) = report.split_once(' ').unwrap_or((report, ""));
     let (server, lowercase) = (&share.server, said.to_lowercase());

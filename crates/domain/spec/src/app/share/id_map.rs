@@ -1,4 +1,5 @@
-//! Gives the `owner` of an NFS share the same ids on the member as in the container. NFS sends the member's ids.
+//! Gives the `owner` of an NFS share the same user and group ids on the member as in the container, because NFS sends
+//! the member's ids to the server.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +18,8 @@ pub(super) fn ids(spec: &AppSpec) -> BTreeSet<(&'static str, u32)> {
         .collect()
 }
 
-/// Returns `raw.idmap` with the ids that the user's `own` value lacks; `None` if it lacks none.
+/// Returns `own`, the user's value of `raw.idmap`, plus the mappings that the NFS shares need; `None` if none is
+/// missing.
 pub fn extend(own: &str, spec: &AppSpec) -> Option<String> {
     let missing = ids(spec)
         .into_iter()

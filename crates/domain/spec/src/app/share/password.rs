@@ -54,7 +54,8 @@ pub fn option_value(password: &Secret) -> String {
     }
 }
 
-/// Leaves the name out, because a user may have typed the password there.
+/// Returns the issue for a `password_secret` that names no secret. It doesn't quote the name, because the user may have
+/// typed the password there.
 pub(crate) fn missing(mount: &str) -> Issue {
     Issue::new(
         path(mount),

@@ -1,4 +1,5 @@
-//! The profile `images`: the digest behind each followed tag, and the servers that the agent leaves alone for a while.
+//! Caches the agent's image lookups in the profile `images`: the digest of each tag that an app tracks, and the backoff
+//! for each image server that has failed.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -39,10 +40,10 @@ impl Record for LookupRecord {
 #[serde(default)]
 pub struct Tag {
     pub digest: String,
-    /// The first of the lookups in a row that have found `digest`.
+    /// When `digest` was first found, in the current unbroken series of lookups with that result.
     pub first_seen: Moment,
     pub checked_at: Moment,
-    /// Why the last lookup has failed, and the time of the first failure in a row.
+    /// The error of the last lookup, and when the consecutive failures began.
     pub failure: Option<(String, Moment)>,
     /// The digest that each app had before the last lookup. If an apply has changed it since, the app may be newer
     /// than `digest`.
@@ -78,7 +79,7 @@ pub enum LookupFailure {
     Refused,
 }
 
-/// Names an image, however the user has spelled it.
+/// Returns the canonical name of an image, regardless of how the user has spelled it.
 pub fn key(spec: &AppSpec) -> String {
     let image = &spec.image;
     let written = image.reference.as_str();
@@ -103,7 +104,7 @@ impl LookupRecord {
     /// Returns the lookups of the fleet's images, each with the time at which it is due.
     pub fn schedule(&self, fleet: &Fleet, project: &str) -> Vec<(Moment, Lookup)> {
         let mut lookups: BTreeMap<String, Lookup> = BTreeMap::new();
-        // A create resolves its image itself.
+        // Skip apps that are still being created, because the create resolves the image itself.
         let created = fleet.auto_updated().filter(|(_, record)| {
             record.progress() == Progress::Done || record.last_good().is_some()
         });
@@ -210,7 +211,7 @@ impl LookupRecord {
         }
     }
 
-    /// Returns the record without the images and servers that no app follows.
+    /// Returns the record without the images and servers that no app tracks.
     #[must_use]
     pub fn pruned(&self, fleet: &Fleet) -> Self {
         let mut kept = Self::default();

@@ -46,7 +46,8 @@ pub(super) fn entry(stored: &Keys) -> Cow<'_, Keys> {
 /// Converts the specs of apps or stacks at the JSON `pointers` of a document, such as a private state of the provider.
 /// Returns damaged JSON unchanged, so that its reader reports the error.
 pub fn specs<'a>(json: &'a str, pointers: &[&str]) -> Cow<'a, str> {
-    // Each pass of the agent reads all entries, so a document of today must not be parsed twice.
+    // Fast path: each pass of the agent reads all entries, so a document in the current format must not be parsed
+    // twice.
     if !json.contains(STALE_TWIN) {
         return Cow::Borrowed(json);
     }

@@ -1,4 +1,7 @@
-//! The two documents of network leases in the fleet project: the holder of each unit, and the state of each member.
+//! Defines the two records of network leases: the holder of each unit's lease, and the state of each member.
+//!
+//! A member passes the packets of an app or stack with `failover = "auto"` only while it holds that unit's network
+//! lease. A majority of the agents, the *voters*, renews the lease.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +12,7 @@ use crate::store::entry::Kind;
 use crate::store::record::{IfUnreadable, Record, UnknownFields};
 use crate::unit::Unit;
 
-/// The random id of one member during one boot. A member that reboots or is replaced becomes another voter.
+/// The random id of one member during one boot. A member that reboots or is replaced counts as a different voter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct BootId(pub u64);
@@ -47,9 +50,9 @@ impl Voters {
 pub struct HolderRecord {
     pub id: LeaseId,
     pub member: String,
-    /// The boot in which `member` has become the holder.
+    /// The boot of `member` during which it became the holder.
     pub boot: BootId,
-    /// The voters whose grants the holder needs. Without any, the unit can't fail over by itself.
+    /// The voters whose grants the holder needs. If there are none, the unit can't fail over automatically.
     pub voters: Voters,
     /// Whether the acting agent has written this record to end the lease.
     pub fenced: bool,
@@ -71,8 +74,8 @@ impl HolderRecord {
         !self.voters.is_empty()
     }
 
-    /// Returns the record without the workloads that are gone, if it is armed and lists any. A later app may get their
-    /// names, and this record doesn't cover its workloads.
+    /// Returns the record without its deleted workloads; `None` if it has no voters or lists no deleted workload. A
+    /// later app may reuse their names, and this record must not cover that app's workloads.
     pub fn without_deleted(&self, exists: impl Fn(&str) -> bool) -> Option<Self> {
         let mut next = self.clone();
         next.workloads.retain(|name, _| exists(name));
@@ -97,9 +100,9 @@ pub struct LeaseMember {
     pub boot: Option<BootId>,
     /// Why leases don't work on this member.
     pub problem: Option<String>,
-    /// Whether the member's kernel still guards a card.
+    /// Whether the member's kernel still applies a lease to any network card.
     pub is_guarding: bool,
-    /// The workloads that are cut off.
+    /// The workloads that are cut off: their lease has ended, so the member drops their packets.
     pub closed: BTreeSet<String>,
     /// The workloads that the agent can't guard, each with the reason.
     pub unguardable: BTreeMap<String, String>,

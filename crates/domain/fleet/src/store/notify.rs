@@ -1,4 +1,5 @@
-//! The profile `notify`: what the receiver has been told. A new acting agent continues from it.
+//! Records in the profile `notify` which notifications were sent to the receiver, so that a new acting agent can
+//! continue from there.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::report::Finding;
 use crate::store::record::{IfUnreadable, Record, UnknownFields};
 
-/// How long a problem must be gone before it counts as over, if it was reported only once.
+/// How long a problem must be absent before it counts as resolved, if it was reported only once.
 pub const QUIET_TIME: Duration = Duration::from_secs(60);
 
 const MAX_QUIET_TIME: Duration = Duration::from_secs(6 * 60 * 60);
@@ -19,7 +20,7 @@ const MAX_QUIET_TIME: Duration = Duration::from_secs(6 * 60 * 60);
 pub struct NotifyRecord {
     /// The `notify_wo_version` of the receiver.
     pub version: u64,
-    /// Rises with each change, so that an agent can tell its own last write from an earlier read.
+    /// Incremented on each change, so that an agent can tell its own last write from a stale read.
     pub counter: u64,
     /// When the receiver was declared. It gets no earlier events.
     pub since: Moment,
@@ -28,7 +29,7 @@ pub struct NotifyRecord {
     pub reports: BTreeMap<String, Reports>,
     /// The ids of the recent events that were sent.
     pub events: BTreeSet<String>,
-    /// Why the last message was not delivered, and the time of the first failure in a row.
+    /// Why the last message was not delivered, and when the consecutive failures began.
     pub failure: Option<(String, Moment)>,
     #[serde(flatten)]
     pub unknown: UnknownFields,
@@ -41,7 +42,7 @@ impl Record for NotifyRecord {
     type Subject = ();
 }
 
-/// The problems of one message that are not over yet.
+/// The unresolved problems of one message.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Incident {
     pub title: String,
@@ -52,12 +53,12 @@ pub struct Incident {
 #[serde(default)]
 pub struct Reports {
     pub count: u32,
-    /// When the last one was sent, or has ended.
+    /// When the last report was sent, or its problem was resolved.
     pub at: Moment,
 }
 
 impl NotifyRecord {
-    /// Returns the newest of `records` that belongs to the receiver `version`, or else a first record.
+    /// Returns the newest of `records` that belongs to the receiver `version`, or else a new, empty record.
     pub fn newest<'a>(
         records: impl IntoIterator<Item = &'a Self>,
         version: u64,
@@ -90,8 +91,8 @@ impl NotifyRecord {
             .any(|incident| incident.objects.contains(object))
     }
 
-    /// Returns how long the problem of `object` must be gone. Each report makes this four times as long, which bounds
-    /// the messages about a flapping app.
+    /// Returns how long the problem of `object` must be absent to count as resolved. Each report quadruples this time,
+    /// which limits the messages about a flapping app.
     pub fn quiet_time(&self, object: &str) -> Duration {
         let repeats = self
             .reports
@@ -102,7 +103,7 @@ impl NotifyRecord {
             .min(MAX_QUIET_TIME)
     }
 
-    /// Returns the note that the receiver gets no messages.
+    /// Returns a status note if a notification could not be delivered.
     pub fn finding(&self) -> Option<Finding> {
         let (error, since) = self.failure.clone()?;
         let help = "The agent tries again. To check the receiver, run `homelabctl notify-test`.";

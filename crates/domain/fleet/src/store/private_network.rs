@@ -1,4 +1,5 @@
-//! The profile `network.<name>.r<N>`: the settings of a private network, and who has which of its addresses.
+//! Defines the profile `network.<name>.r<N>`, which stores the settings and the address allocations of a private
+//! network: a network across all members on which apps reach each other by name.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -23,7 +24,8 @@ pub struct NetworkRecord {
     pub phase: Phase,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub leases: BTreeMap<Ipv4Addr, Lease>,
-    /// The next address follows this one, so that a cached address doesn't soon lead to another app.
+    /// The last allocated address. Allocation continues after it, so that an address that a client has cached isn't
+    /// soon reused for another app.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_address: Option<Ipv4Addr>,
     /// What the agent's last probe has found.
@@ -44,11 +46,11 @@ impl Record for NetworkRecord {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Phase {
-    /// No state of OpenTofu has the network yet, so the next create continues.
+    /// The network is not in any OpenTofu state yet, so the next create resumes this one.
     #[default]
     Creating,
     Active,
-    /// The network is destroyed, and goes with its last app or job.
+    /// The network was destroyed, and is deleted once its last app or job is gone.
     Terminating,
 }
 

@@ -1,4 +1,5 @@
-//! The settings of the fleet project. A client that may create any instance in a project is root on the members.
+//! Defines and checks the Incus settings of the fleet project, which stores the desired state. They matter because a
+//! client that may create arbitrary instances in a project is effectively root on the members.
 
 use std::collections::BTreeMap;
 
@@ -26,7 +27,8 @@ pub fn config(holds_workloads: bool) -> BTreeMap<String, String> {
     config
 }
 
-/// Returns a warning if this project gives root to a restricted certificate that may use it.
+/// Returns a warning if the project is unrestricted, so that a restricted certificate with access to it could become
+/// root.
 pub fn check_restricted(
     name: &str,
     config: &BTreeMap<String, String>,

@@ -1,4 +1,4 @@
-//! Looks up the declared protection of a unit in the fleet's entries.
+//! Looks up the declared data protection of an app or a stack, such as its backup, standby and failover settings.
 
 use std::collections::BTreeSet;
 
@@ -30,8 +30,9 @@ pub(crate) fn mark_autostart(fleet: &mut Fleet) {
 }
 
 impl Fleet {
-    /// Returns the project of the agents, if they have run on several members, and any of them may act. Only such agents
-    /// start the apps that have just a `backup`. Otherwise Incus is the safer choice, and a restore would gain nothing.
+    /// Returns the agents' project, if agents have run on several members and any of them may become the acting one.
+    /// Only then do the agents, instead of Incus, start the apps that have just a `backup`. Otherwise Incus's autostart
+    /// is safer, and a restore would gain nothing.
     fn project_of_spread_agents(&self) -> Option<&str> {
         let (_, agent) = self.agent()?;
         let slots = agent.rollout_record.slots.values();
@@ -49,12 +50,12 @@ impl Fleet {
         backup.is_some() && self.project_of_spread_agents() == Some(project)
     }
 
-    /// Whether the agents keep the unit under a lease.
+    /// Whether the agents maintain a network lease for the unit.
     pub fn needs_network_lease(&self, unit: &Unit) -> bool {
         self.has_auto_failover(unit) && self.agent().is_some()
     }
 
-    /// Whether any unit needs a lease, or any member still has to give one up.
+    /// Whether any unit needs a network lease, or any member has yet to release one.
     pub fn uses_network_leases(&self) -> bool {
         let mut units = self.protected_units().into_iter();
         self.lease_members.values().any(|member| member.is_guarding)

@@ -1,4 +1,5 @@
-//! Names the download that a rollout waits for. An operation of Incus doesn't say which image it downloads.
+//! Records which image download a rollout is waiting for, because an Incus operation doesn't say which image it
+//! downloads.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,5 +1,5 @@
-//! Builds a [`Fleet`] from the profiles of the fleet project. This never fails: each kind of record says what it means
-//! if it can't be read.
+//! Builds a [`Fleet`] from the profiles of the fleet project. This never fails: each record type declares how an
+//! unreadable record is handled.
 
 mod profile;
 
@@ -55,7 +55,7 @@ pub fn fleet<'a>(
             None => {}
         }
     }
-    // Entries come first, because the records refer to them. Of each series, the highest number comes first.
+    // Sort entries first, because the records refer to them. Within each series, the highest number comes first.
     numbered.sort_by(|(left, ..), (right, ..)| {
         (left.kind, &left.name, right.revision).cmp(&(right.kind, &right.name, left.revision))
     });
@@ -176,7 +176,7 @@ fn add_numbered(
     }
 }
 
-/// Adds a record that has no number. Skips the kinds of later releases.
+/// Adds a record that has no number. Skips unknown kinds, which later releases may write.
 fn add_note(fleet: &mut Fleet, profile: &mut Profile<'_>) -> Option<()> {
     match record::split_name(profile.name).0 {
         AppStatus::PROFILE => {

@@ -1,4 +1,5 @@
-//! The record of a rolling reboot, and which process runs it.
+//! Defines the record of a rolling reboot, and decides which process runs it. A *round* is one rolling reboot of the
+//! members, one member at a time.
 
 use core::time::Duration;
 
@@ -13,9 +14,9 @@ use crate::store::record::{IfUnreadable, Record, UnknownFields};
 /// How long a member may take to come back, and how long its apps may take after that.
 pub const PHASE_TIMEOUT: Duration = Duration::from_secs(20 * 60);
 
-/// How long a failed round keeps the agent from beginning another one.
+/// How long the agent waits after a failed round before it may begin another one.
 const FAILURE_RETENTION: Duration = Duration::from_secs(20 * 60 * 60);
-/// Why a round stops if no process has worked on it within the time limit.
+/// The error of a round that no process has advanced within the time limit.
 pub const STALLED: &str = "it has not advanced for 20 minutes";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,15 +30,16 @@ pub enum Claim {
 }
 
 impl RebootRecord {
-    /// Decides for the process `run`, or with `None` for the agent. `has_worked` says whether it has had the round before.
+    /// Decides whether the process `run` (`None` for the agent) runs the round. `has_worked` says whether it has run
+    /// this round before.
     pub fn claim(&self, run: Option<String>, has_worked: bool, now: Moment) -> Claim {
         if self.run == run {
             Claim::Own
         } else if run.is_none() && has_worked {
-            // A person's process has taken its round back, for example after its endpoint has rebooted.
+            // The CLI has taken its round back, for example after the member that it connects to has rebooted.
             Claim::Yield
         } else {
-            // With a start in the future, the phase would never time out.
+            // Clamp `since`: if it were in the future, the phase would never time out.
             Claim::Take(Box::new(Self {
                 run,
                 since: self.since.min(now),
@@ -46,8 +48,8 @@ impl RebootRecord {
         }
     }
 
-    /// Whether a process will bring the round to its end. Without an agent, only the next command continues the round of a
-    /// process that was killed.
+    /// Whether some process will finish the round. Without an agent, the round of a killed process waits until the next
+    /// command continues it.
     pub(crate) fn is_attended(&self, fleet: &Fleet, now: Moment) -> bool {
         let is_alive = self
             .run
@@ -57,7 +59,7 @@ impl RebootRecord {
             && (fleet.agent().is_some() || is_alive && self.is_recent(now))
     }
 
-    /// Whether the phase is within its time limit. A record that no process ends blocks nothing after that.
+    /// Whether the phase is within its timeout. After that, an orphaned record blocks nothing.
     pub fn is_recent(&self, now: Moment) -> bool {
         now.since(self.since) < PHASE_TIMEOUT
     }
@@ -78,7 +80,8 @@ impl RebootRecord {
         }
     }
 
-    /// Returns the record that a cancelled process leaves: the agent sees a member that is going down back, and stops.
+    /// Returns the record to store when the CLI is cancelled; `None` if no member is rebooting. The agent then waits
+    /// for the rebooting member to return, and ends the round.
     pub fn cancelled(&self, now: Moment) -> Option<Self> {
         let member = self
             .members
@@ -92,7 +95,7 @@ impl RebootRecord {
         })
     }
 
-    /// Returns the members that are left, except those whose reboot another process has added to the history.
+    /// Returns the remaining members, except those whose reboot another process has already added to the history.
     pub fn unconfirmed(&self, fleet: &Fleet) -> Vec<String> {
         let has_rebooted = |member: &str| {
             fleet.history.values().any(|event| {
@@ -105,7 +108,7 @@ impl RebootRecord {
         left.cloned().collect()
     }
 
-    /// Whether the round has failed so recently that the agent leaves the record, and begins no new round.
+    /// Whether the round has failed so recently that the agent keeps the record and begins no new round.
     pub fn blocks_next_round(&self, now: Moment) -> bool {
         matches!(self.phase, Phase::Failed(_)) && now.since(self.since) < FAILURE_RETENTION
     }
@@ -113,19 +116,20 @@ impl RebootRecord {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RebootRecord {
-    /// The members that are left. The first one is next, or is rebooting.
+    /// The members that remain to be rebooted. The first one is next, or is rebooting.
     pub members: Vec<String>,
     pub phase: Phase,
     /// When the phase began.
     pub since: Moment,
-    /// The start of the agent on the rebooting member, before its reboot. A new start shows a boot on any system.
+    /// The start time of the agent on the rebooting member, before the reboot. A new start time shows that the member
+    /// has booted, on any operating system.
     pub agent_start: Option<String>,
     /// The member that has rebooted last.
     pub previous: Option<String>,
     /// Whether the agent has begun the round, which then ends with the maintenance window.
     pub is_scheduled: bool,
     pub by: String,
-    /// The id of the person's process that runs the round; `None` for the agent.
+    /// The run id of the CLI process that runs the round; `None` for the agent.
     pub run: Option<String>,
     /// The project of the workloads.
     pub project: String,

@@ -14,10 +14,11 @@ use crate::unit::Unit;
 /// The config keys of one profile.
 pub type Keys = BTreeMap<String, String>;
 
-/// The fields of a record that this release doesn't know. A record that is read, changed and written again needs them.
+/// The fields of a record that this release doesn't know. They must be preserved when a record is read, changed and
+/// written back.
 pub type UnknownFields = serde_json::Map<String, serde_json::Value>;
 
-/// The key of the profile that ends a series of numbered records.
+/// The config key that marks a profile as the end of a series of numbered records.
 pub const END_MARK: &str = "user.homelab-ops.ended";
 
 /// A JSON document in one key of a profile in the fleet project.
@@ -51,16 +52,16 @@ pub trait Record: Serialize + DeserializeOwned {
 
 pub type Owned<R> = <<R as Record>::Subject as ToOwned>::Owned;
 
-/// What a damaged record means, or one that only a later release can parse.
+/// How to handle a record that is damaged, or that only a later release can parse.
 ///
-/// A record must block if its absence could allow a deletion or a second writer.
+/// A record must block if treating it as absent could allow a deletion or a second writer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum IfUnreadable {
-    /// Nothing changes, repairs or backs up the record's unit.
+    /// Blocks all changes, repairs and backups of the record's unit.
     BlockUnit,
-    /// Nothing changes, repairs or backs up any unit.
+    /// Blocks all changes, repairs and backups of every unit.
     BlockFleet,
-    /// No member reboots.
+    /// Blocks all reboots of members.
     BlockReboots,
     /// The record counts as absent, and `homelabctl status` names it.
     Report,
@@ -98,7 +99,7 @@ impl Subject for str {
         suffix.map(str::to_owned)
     }
 
-    /// Takes the name for that of an app.
+    /// Interprets the name as an app's name.
     fn unit(&self, fleet: &Fleet) -> Option<Unit> {
         Some(fleet.unit_of(self))
     }
@@ -163,7 +164,7 @@ pub(super) fn split_name(profile: &str) -> (&str, Option<&str>) {
     parts.map_or((profile, None), |(first, rest)| (first, Some(rest)))
 }
 
-/// Returns the subject of a record that has a random id. Later releases may use names with further dots.
+/// Returns the random id in a record's profile name. Skips names with further dots, which later releases may use.
 pub(super) fn id_of<R: Record>(profile: &str) -> Option<String> {
     let id = profile.strip_prefix(R::PROFILE)?.strip_prefix('.')?;
     (!id.is_empty() && !id.contains('.')).then(|| id.to_owned())

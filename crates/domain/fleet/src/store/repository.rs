@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::store::record::{IfUnreadable, Record, UnknownFields};
 use crate::unit::Unit;
 
-/// A prune reads the trees of all backups, and locks the repository.
+/// The time between prunes. A prune is costly: it reads the trees of all backups, and locks the repository.
 const PRUNE_INTERVAL: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 /// The random id in the tags of this fleet's backups.
@@ -20,16 +20,16 @@ pub struct FleetId(pub String);
 impl Record for FleetId {
     const PROFILE: &'static str = "identity";
     const KEY: &'static str = "user.homelab-ops.identity";
-    /// Without it, no backup is made, and none expires.
+    /// Without the id, no backup is made, and none expires.
     const IF_UNREADABLE: IfUnreadable = IfUnreadable::Report;
     type Subject = ();
 }
 
-/// The profile `repository.<unit>`. If a write is lost, more backups stay.
+/// The profile `repository.<unit>`. A lost write only means that more backups are kept.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RepositoryRecord {
-    /// The ids of the backups that belong to this fleet without its tag.
+    /// The ids of the backups that belong to this fleet although they lack its tag.
     pub adopted: BTreeSet<String>,
     /// The time of the newest backup that another fleet has made of the unit's data.
     pub newest_foreign: Option<Moment>,
@@ -41,7 +41,7 @@ pub struct RepositoryRecord {
 impl Record for RepositoryRecord {
     const PROFILE: &'static str = "repository";
     const KEY: &'static str = "user.homelab-ops.repository";
-    /// It takes part in the choice of the backups that expire.
+    /// This record helps to decide which backups expire.
     const IF_UNREADABLE: IfUnreadable = IfUnreadable::BlockUnit;
     type Subject = Unit;
 }

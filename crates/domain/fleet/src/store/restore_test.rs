@@ -18,7 +18,7 @@ pub struct TestRecord {
     pub error: Option<String>,
     /// The time of the last test that has passed.
     pub passed_at: Option<Moment>,
-    /// Equal to `backup` if that has no file with any content. Any other id is left over from an earlier test.
+    /// Equal to `backup` if that backup has no non-empty file. Any other id is left over from an earlier test.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub empty_backup: Option<String>,
     #[serde(flatten)]

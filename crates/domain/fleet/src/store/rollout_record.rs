@@ -62,7 +62,7 @@ pub struct RolloutRecord {
     /// The restarts after failed health checks, by instance name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub restarts: BTreeMap<String, Restarts>,
-    /// The failure of each workload's endpoint after which its forward was written again, by instance name.
+    /// The endpoint failure that last caused each workload's network forward to be rewritten, by instance name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub rewrites: BTreeMap<String, (Verdict, Moment)>,
     /// The app's latest events, oldest first.
@@ -79,7 +79,7 @@ pub struct RolloutRecord {
     /// Whether the app must stay off. Copied from the revision at each read.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub is_stopped: bool,
-    /// Copied from the revision until it is rolled out.
+    /// The requested restarts. Copied from the revision until it is rolled out.
     #[serde(skip)]
     pub restart_requests: crate::store::entry::stopped::RestartRequests,
     /// The workloads that a failover has left on a fenced member. Copied from the `DataRecord` at each read.
@@ -95,7 +95,7 @@ pub struct RolloutRecord {
 impl Record for RolloutRecord {
     const PROFILE: &'static str = Kind::Work.prefix();
     const KEY: &'static str = "user.homelab-ops.work";
-    /// Only this record knows the workloads on a member that is out of reach.
+    /// Only this record identifies the workloads on an unreachable member.
     const IF_UNREADABLE: IfUnreadable = IfUnreadable::BlockUnit;
     type Subject = str;
 }
@@ -120,7 +120,7 @@ pub struct Slot {
     /// reads the address from the workload.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub address: Option<FixedAddress>,
-    /// The members on which the next workload has failed. A successful rollout clears them.
+    /// The members on which Incus could not create or start the next workload. A successful rollout clears them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed_creates: Option<FailedCreates>,
     #[serde(flatten)]
@@ -184,10 +184,11 @@ pub struct FailureRecord {
     /// The error with the workload's last output, truncated to [`MAX_ERROR_BYTES`] bytes.
     pub error: String,
     pub at: Moment,
-    /// Whether changed files have failed in a running workload, which has its previous files again.
+    /// Whether the failure was a reload of changed files in a running workload. The workload has its previous files
+    /// again.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub is_reload: bool,
-    /// Whether new settings of a workload that keeps its root disk have failed.
+    /// Whether the failure was a change of settings on a workload that keeps its root disk.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub is_edit: bool,
 }

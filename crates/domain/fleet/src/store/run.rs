@@ -32,7 +32,7 @@ pub struct Run {
 impl Record for Run {
     const PROFILE: &'static str = "run";
     const KEY: &'static str = "user.homelab-ops.run";
-    /// The agent may then take the rollout over, which fences the apply.
+    /// If the heartbeat is unreadable, the agent may take the rollout over, which fences the apply.
     const IF_UNREADABLE: IfUnreadable = IfUnreadable::Ignore;
     type Subject = str;
 

@@ -1,4 +1,5 @@
-//! The record of the sanlock leases that a member's agent has seen.
+//! Records the sanlock leases that each member holds on shared disks, as observed by its agent, and detects when they
+//! are dead.
 
 use std::collections::BTreeMap;
 
@@ -31,14 +32,14 @@ pub enum State {
     Other,
 }
 
-/// The profile `lease.<member>`: the leases that the member's agent has seen it hold, by lockspace.
+/// The profile `lease.<member>`: the member's own leases, as its agent has observed them, by lockspace.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeaseRecord(BTreeMap<String, Lease>);
 
 impl Record for LeaseRecord {
     const PROFILE: &'static str = "lease";
     const KEY: &'static str = "user.homelab-ops.lease";
-    /// Without it, no lease counts as dead.
+    /// Without this record, no lease counts as dead.
     const IF_UNREADABLE: IfUnreadable = IfUnreadable::Ignore;
     type Subject = str;
 }

@@ -1,4 +1,4 @@
-//! Reads the record in one profile, and notes what it blocks if it is unreadable.
+//! Parses the record in one profile. If the record is unreadable, notes which operations it blocks.
 
 use core::borrow::Borrow;
 

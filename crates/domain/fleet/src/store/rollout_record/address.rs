@@ -1,4 +1,4 @@
-//! The fixed address of an exclusive app.
+//! Defines the fixed address of an exclusive app: an app whose old workload stops before the new one starts.
 
 use std::net::Ipv4Addr;
 

@@ -11,7 +11,7 @@ use crate::observation::{Observation, Status, Workload};
 use crate::store::rollout_record::RolloutRecord;
 use crate::store::rollout_record::notes::StopCause;
 
-/// Only for display.
+/// The restart counts and the last crash of an app. Only for display.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct CrashRecord {
@@ -33,7 +33,8 @@ pub struct Crash {
 }
 
 impl Crash {
-    /// Returns `None` unless the workload is stopped, and neither a person, a rollout nor a reboot is known to have done that.
+    /// Returns the crash of a stopped workload. `None` if the workload isn't stopped, or a user, a rollout or a reboot
+    /// is known to have stopped it.
     pub fn of(
         workload: &Workload,
         observation: &Observation,
@@ -42,7 +43,7 @@ impl Crash {
         now: Moment,
     ) -> Option<Self> {
         let stop = rollout_record.stop_of(workload);
-        // Without an agent, only the code tells `incus stop` from a crash. SIGTERM gives 143.
+        // Without an agent, only the exit code distinguishes `incus stop` from a crash. SIGTERM gives 143.
         let is_orderly = exit.is_some_and(|exit| matches!(exit.code, 0 | 143));
         let has_crashed = workload.status == Status::Stopped
             && workload.ever_started
@@ -65,7 +66,7 @@ impl CrashRecord {
         *self == Self::default()
     }
 
-    /// Records a crash once, however often its restart is tried.
+    /// Records a crash once, however often the restart is retried.
     pub fn add(&mut self, crash: Crash, observation: &Observation) {
         if self.last.as_ref().is_none_or(|last| {
             (&last.workload, &last.started_at) != (&crash.workload, &crash.started_at)

@@ -74,7 +74,8 @@ impl RolloutRecord {
         made.stop = Some(stop);
     }
 
-    /// Makes a stop the cause for all workloads that are off, so that the agent may start them if a start is interrupted.
+    /// Records the rollout as the stop cause of all stopped workloads, so that the agent may start them if a start is
+    /// interrupted.
     pub fn adopt_stops(&mut self, observation: &Observation, now: Moment) {
         for workload in observation
             .workloads

@@ -1,4 +1,4 @@
-//! The pauses between the restarts of `health.on_failure = "restart"`.
+//! Records the restarts that `health.on_failure = "restart"` causes, and computes the backoff between them.
 
 use core::time::Duration;
 
@@ -8,23 +8,23 @@ use serde::{Deserialize, Serialize};
 use crate::observation::{Observation, Workload};
 use crate::store::rollout_record::RolloutRecord;
 
-/// The pause between two restarts in the whole fleet. If a database fails, its clients fail too, and most of them
-/// recover by themselves before it is their turn.
+/// The pause between any two restarts in the fleet. If a database fails, its clients fail too. The pause lets most of
+/// them recover before they would be restarted.
 pub const FLEET_PAUSE: Duration = Duration::from_secs(15);
 
 /// How long a workload stays unhealthy before its first, second, … restart, in seconds. Later ones use the last value.
 const BACKOFF: [u64; 7] = [0, 10, 20, 40, 80, 160, 300];
 
-/// The count of a workload's restarts begins again after this time without one.
+/// A workload's restart count is reset after this time without a restart.
 const MEMORY: Duration = Duration::from_secs(3600);
 
 /// The restarts of one workload.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Restarts {
     pub count: u32,
-    /// The time of the last one.
+    /// The time of the last restart.
     pub at: Moment,
-    /// The workload's `started_at` before the last one.
+    /// The workload's `started_at` before the last restart.
     pub start: String,
 }
 

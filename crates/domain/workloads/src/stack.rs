@@ -1,4 +1,5 @@
-//! Decides which apps a stack admits, and what it needs on its member.
+//! Decides which apps may join a stack, and what the stack needs on its member. A stack is a group of apps that run on
+//! one member, reach each other by name and can share volumes.
 
 pub mod admit;
 pub mod apps;

@@ -1,8 +1,9 @@
-//! The small NAT bridges that homelab creates. Each belongs to one app or isolated stack, and is deleted with it.
+//! Computes the config of the small NAT bridges that homelab creates. Each belongs to one app or isolated stack, and is
+//! deleted with it.
 //!
 //! The agents have one, through which they check workloads and endpoints. An app with a `service.address` gets one
-//! where the kernel module `br_netfilter` is missing, as on IncusOS. Its neighbours then reach that address without the
-//! rule of [`hairpin`](crate::networking::hairpin), and keep their own.
+//! where the kernel module `br_netfilter` is missing, as on IncusOS. Other workloads on the member then reach that
+//! address without the NAT rule of [`hairpin`](crate::networking::hairpin), and keep their source address.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -19,8 +20,8 @@ use crate::stack::isolation;
 pub const FIREWALL_ADVICE: &str = "Docker, ufw and firewalld drop them unless you allow the traffic to and from the \
     bridges of Incus. See \"Firewalls\" in the reference page \"Networking\".";
 
-/// Returns the config of an app's own bridge, which replaces the bridge of `nic`. `shared` is the config of that bridge.
-/// Returns `None` if the move would drop an address or a rule that the user has set.
+/// Returns the config of an app's own bridge, which replaces the bridge of `nic`. `shared` is the config of the
+/// replaced bridge. Returns `None` if the switch would drop an address or a rule that the user has set.
 pub fn own_config(
     nic: &Nic,
     shared: &BTreeMap<String, String>,
@@ -46,7 +47,8 @@ fn is_set(config: &BTreeMap<String, String>, key: &str) -> bool {
         .is_some_and(|value| !["", "none"].contains(&value.as_str()))
 }
 
-/// Returns the config of a bridge that takes the place of the one with the config `shared`.
+/// Returns the config of a new bridge that replaces a shared one. It inherits the MTU, the DNS settings and the use of
+/// IPv6 from `shared`.
 pub fn inherited_config(shared: &BTreeMap<String, String>) -> BTreeMap<String, String> {
     let mut own = if is_set(shared, "ipv6.address") {
         config(&[("ipv6.address", "auto"), ("ipv6.nat", "true")])
@@ -68,7 +70,7 @@ pub fn inherited_config(shared: &BTreeMap<String, String>) -> BTreeMap<String, S
     own
 }
 
-/// What decides whether an app reaches the services of other apps without `br_netfilter`.
+/// The properties of an app that determine whether it can reach other apps' services without `br_netfilter`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Neighbour {
     pub name: String,
@@ -78,8 +80,8 @@ pub struct Neighbour {
 }
 
 impl Neighbour {
-    /// Returns an app with which this one can't connect through a service if both run on the same member. The apps of a
-    /// stack use its names instead.
+    /// Returns the first app that can't exchange service traffic with this one if both run on the same member. Ignores
+    /// the apps of the same stack, which reach each other by host name.
     pub fn first_blocked<'a>(
         &self,
         others: impl IntoIterator<Item = &'a Self>,
@@ -104,7 +106,8 @@ impl From<&AppSpec> for Neighbour {
     }
 }
 
-/// Returns the config of the agents' bridge. Incus chooses a free subnet. Without DHCP and DNS it runs no process.
+/// Returns the config of the agents' bridge. Incus chooses a free subnet. DHCP and DNS are off, so Incus runs no
+/// dnsmasq for it.
 pub fn agent_config() -> BTreeMap<String, String> {
     config(&[
         ("ipv4.dhcp", "false"),
@@ -113,8 +116,8 @@ pub fn agent_config() -> BTreeMap<String, String> {
     ])
 }
 
-/// Returns the change that gives the agents' bridge a DNS server, unless `bridge` has one. The server starts only on
-/// demand, because it can collide with one on the member.
+/// Returns the config change that enables the DNS server of the agents' bridge, or `None` if it is enabled. It is
+/// enabled only on demand, because it can conflict with a DNS server on the member.
 pub fn missing_dns(bridge: &BTreeMap<String, String>) -> Option<BTreeMap<String, String>> {
     bridge
         .get("dns.mode")

@@ -1,7 +1,7 @@
-//! Lets a rollout without a route check a workload on its app's own bridge.
+//! Lets a rollout health-check a workload on the app's own bridge, when this process has no route to that bridge.
 //!
 //! A temporary network forward can't do this, because Incus forwards a member's address to one bridge only. So the
-//! workload gets a proxy device for the time of its trial.
+//! workload gets a proxy device for the duration of its trial.
 
 use std::net::SocketAddrV4;
 

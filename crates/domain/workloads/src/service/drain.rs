@@ -1,7 +1,7 @@
 //! Detects when a draining workload has finished its open connections.
 //!
-//! The workload's network counters show whether anything moves. A slow request moves nothing, so a quiet workload has
-//! finished only if its kernel lists no open connection.
+//! The workload's network counters show whether it has traffic. A slow request causes no traffic, so a quiet workload
+//! has finished only if its kernel also lists no open connection.
 
 use core::time::Duration;
 use std::collections::BTreeSet;

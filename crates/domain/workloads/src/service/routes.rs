@@ -77,7 +77,8 @@ impl Router<'_> {
                     .iter()
                     .all(|member| self.inputs.is_open(member))
         });
-        // An address that changes its bridge on a member must leave the old one first. A later pass adds it again.
+        // If an address moves to another bridge on the same member, remove it from the old bridge first. A later pass
+        // adds it to the new one.
         let bridges = |listen: &ForwardKey| {
             let same = |other: &&ForwardKey| {
                 (&other.member, other.address) == (&listen.member, listen.address)
@@ -118,7 +119,8 @@ impl Router<'_> {
         wanted.into_iter().map(route).collect()
     }
 
-    /// Returns the failure of a rule's endpoint, unless the forward was written again after it.
+    /// Returns the verdict and start time of a misrouted or blocked endpoint of `rule`, unless the forward was already
+    /// rewritten for that failure.
     pub(crate) fn unrepaired(&self, rule: &Rule) -> Option<(Verdict, Moment)> {
         let condition = self
             .inputs
@@ -142,7 +144,8 @@ impl Router<'_> {
     fn rules(&self, service: &Service, workload: &Workload) -> Option<(ForwardKey, Vec<Rule>)> {
         let ServiceState { network, owner, .. } = self.service_state;
         // Incus forwards an address to one bridge only. So a workload on the app's former bridge keeps its former
-        // endpoint, and the next generation gets the new one. An isolation moves the same address instead.
+        // endpoint, and the next generation gets the new one. In an isolated stack, the same address moves to the new
+        // bridge instead.
         let is_isolated =
             self.inputs.spec.is_isolated || self.inputs.observation.is_isolated(&workload.name);
         if !is_isolated

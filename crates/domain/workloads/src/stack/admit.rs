@@ -45,7 +45,7 @@ pub fn check_owner(name: &str, entry: &Entry<StackSpec>, owner: Option<&str>) ->
     Ok(())
 }
 
-/// Fails while a move switches the stack's volumes.
+/// Fails if a move has locked the stack while it switches the stack's volumes.
 pub fn check_unlocked(name: &str, entry: &Entry<StackSpec>) -> Result<(), Issue> {
     if entry.is_locked() {
         return Err(Issue::new(
@@ -121,7 +121,8 @@ pub fn check_change(
 const RENAME_ADVICE: &str = "To rename a stack with apps, add `lifecycle { create_before_destroy = true }` to it for that apply, and set `member` to its present member. \
     Its shared volumes start empty, so the apply refuses their apps until `start_without` names them.";
 
-/// Returns the warning of a plan that renames this stack. A provider can't see the `lifecycle` block.
+/// Returns the plan's warning that renaming this stack needs `create_before_destroy`. It appears even if that is set,
+/// because a provider can't see the `lifecycle` block.
 pub fn rename_warning(name: &str, fleet: &Fleet) -> Option<Issue> {
     fleet.apps_of(name).next()?;
     Some(Issue::new(

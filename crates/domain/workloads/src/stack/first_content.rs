@@ -1,7 +1,7 @@
-//! Decides what a new shared volume gets from the image of a starting OCI container.
+//! Decides whether to fill a stack's new shared volume from the image of a starting OCI container.
 //!
 //! As under Docker, the first image with files at the mount path fills the volume, if the volume is still empty. Incus
-//! attempts its copy only once for each volume, so an image without files there must not ask for it.
+//! attempts its copy only once for each volume, so we must not request it for an image without files there.
 
 use domain_spec::app::{Mode, Owner};
 
@@ -20,9 +20,9 @@ pub enum FirstContent {
     Present,
     /// Copy the image's folder. The volume's top folder must then have this owner and mode.
     Copy(Owner, Option<Mode>),
-    /// The image's folder is empty, so the volume gets only its owner.
+    /// The image's folder is empty, so only copy its owner to the volume.
     OwnerOnly(Owner),
-    /// A later image may still fill the volume.
+    /// Do nothing. A later image may still fill the volume.
     Nothing,
 }
 

@@ -1,7 +1,9 @@
-//! The bridge, the firewall and the DNS records of a stack with `isolated = true`.
+//! Builds the firewall and the DNS records of a stack with `isolated = true`, which runs on a bridge of its own. Also
+//! validates the stack and its apps.
 //!
-//! A start hook loads the firewall, and no rule names an address. A network ACL would need the address of each
-//! service's workload, and Incus refuses to change an ACL while a member is offline, as it is during a failover.
+//! An LXC start hook loads the firewall into nftables, and no rule contains an address. An Incus network ACL would need
+//! the address of each service's workload, and Incus refuses to change an ACL while a member is offline, as it is
+//! during a failover.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,13 +32,14 @@ const BOUND_SETTINGS: [&str; 5] = [
 
 type Config = BTreeMap<String, String>;
 
-/// Returns the line of `raw.lxc` that loads the firewall. The start fails if nft does.
+/// Returns the `raw.lxc` line that loads the firewall. If `nft` fails, the workload doesn't start.
 pub(crate) fn hook(bridge: &str, api_ports: &BTreeSet<u16>) -> String {
     let hook = with_rules(Hook::new(Event::PreStart), &[bridge], api_ports);
     hook.run(Script::LOAD_RULES).to_string()
 }
 
-/// Makes `hook` load the owned table for the stacks with these bridges. Sets `$rules` to the ordinary table.
+/// Makes `hook` load the rules for these bridges into an nftables table with the `owner` flag, which survives a flush.
+/// Also sets `$rules` to the rules of the ordinary table.
 pub fn with_rules(hook: Hook, bridges: &[&str], api_ports: &BTreeSet<u16>) -> Hook {
     let own = Vec::from_iter(bridges.iter().map(|bridge| format!("{bridge} . {bridge}")));
     let ports = api_ports.iter().chain([&API_PORT]).collect::<BTreeSet<_>>();
@@ -55,7 +58,7 @@ pub fn with_rules(hook: Hook, bridges: &[&str], api_ports: &BTreeSet<u16>) -> Ho
         .set("rules", &ordinary)
 }
 
-/// Returns the change of a stack's bridge that makes its DNS server answer for `names`; `None` if it does.
+/// Returns the config change that makes the DNS server of a stack's bridge resolve `names`; `None` if it already does.
 pub fn dns_change(bridge: &Config, names: &Names) -> Option<Config> {
     const KEY: &str = "raw.dnsmasq";
     let domain = bridge.get("dns.domain").map_or("incus", String::as_str);
@@ -149,7 +152,7 @@ pub fn check_app(spec: &AppSpec, stack: &str, facts: Option<&Facts>) -> Vec<Issu
     reasons.into_iter().map(issue).collect()
 }
 
-/// Returns a setting of a NIC that holds only on its declared bridge.
+/// Returns a setting of a NIC that is valid only on its declared bridge.
 pub(crate) fn bound_setting(nic: &Config) -> Option<&'static str> {
     let is_set = |key: &&str| {
         nic.get(*key)

@@ -1,7 +1,7 @@
-//! Brings a `service.address` to another member while its workload is created there.
+//! Moves a `service.address` to another member while the app's workload is still being created there.
 //!
-//! A new forward takes about two seconds, and the election of the address's member up to three more. The start of the
-//! workload hides most of that time.
+//! A new forward takes about two seconds, and electing the member that answers for the address takes up to three more.
+//! Most of that time overlaps with the start of the workload.
 
 use domain_fleet::observation::Status;
 use domain_fleet::observation::network::{ForwardKey, Rule};
@@ -10,7 +10,8 @@ use super::{Route, Router};
 use crate::rollout::step::Step;
 
 impl Router<'_> {
-    /// Returns the forward to the workload that `step` creates, if the address waits on another member and nothing serves it.
+    /// Returns the forward to the workload that `step` creates, if only other members forward the `service.address` and
+    /// no workload serves it.
     pub(crate) fn arrival(&self, step: &Step) -> Option<Route> {
         let Step::Create {
             name, member, nic, ..

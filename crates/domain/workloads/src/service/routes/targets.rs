@@ -76,7 +76,8 @@ impl Router<'_> {
         for one in workloads.iter().filter(|one| self.has_proxy(service, one)) {
             targets.remove(&one.member);
         }
-        // A member's own forward takes the connections of its workloads, whichever member answers for the address.
+        // Drop failing targets if a healthy one exists. A member's forward catches the connections from its own
+        // workloads, even if another member answers for the address.
         if service.address.is_some()
             && targets
                 .values()

@@ -1,4 +1,4 @@
-//! Chooses the cluster member that runs a stack. The stack stays there until a move.
+//! Chooses the cluster member that runs a stack. The stack stays on that member until it is moved.
 
 use std::collections::BTreeSet;
 
@@ -11,9 +11,9 @@ use domain_spec::value::issue::{Issue, attribute};
 use crate::rollout::placement::load;
 use crate::stack::observed::{Located, ObservedStack};
 
-/// Chooses the member that runs the stack; `None` on a standalone server. `cluster` says how busy each member is, and
-/// which members the project may not use. Its workloads are those of the app with the stack's name. `expected` are the
-/// units that may have no instance yet.
+/// Chooses the member that runs the stack; `None` on a standalone server. `cluster` gives each member's load, and the
+/// members that the project may not use. `cluster.workloads` are those of the app with the same name as the stack.
+/// `expected` has the apps and stacks that may have no instance yet.
 ///
 /// # Errors
 /// If the declared member doesn't exist, if the stack's data is on several members, or if no member takes workloads.

@@ -181,7 +181,7 @@ async fn execute(
         ),
     };
     result.map_err(|error| match error {
-        // Its own text speaks of an apply.
+        // Replace this error's own message, which mentions an apply.
         Error::Stopped { .. } => format!("{doing}: the agent has cancelled it"),
         _ => format!("{doing}: {}", error.describe()),
     })

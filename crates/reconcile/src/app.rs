@@ -125,7 +125,7 @@ fn apply_for(
                 if fleet.agent().is_none() {
                     crate::protection::collector::run_or_log(context, clock::now()).await;
                 }
-                // An interrupted start may have left the autostart off.
+                // An interrupted `homelabctl start` may have left autostart disabled.
                 if fleet.agent().is_none() && !applied.observation.started_by_agent.is_empty() {
                     let _ = Box::pin(power::sync_autostart(context, app)).await;
                 }

@@ -12,9 +12,9 @@ use tokio::time::Instant;
 thread_local! {
     /// The time that a test has set for this thread, and the instant at which it did so.
     static MOCK_TIME: Cell<Option<(Moment, Instant)>> = const { Cell::new(None) };
-    /// The last result of [`unique`] under that time, without the offset.
+    /// The last result of [`unique`] under the mock time, without the offset.
     static LAST_MOCKED: Cell<Moment> = const { Cell::new(Moment(0)) };
-    /// The milliseconds by which that time is wrong.
+    /// The simulated clock skew of the mock time, in milliseconds.
     static MOCK_OFFSET: Cell<i64> = const { Cell::new(0) };
 }
 
@@ -25,7 +25,7 @@ pub fn now() -> Moment {
     }
 }
 
-/// Returns the time, but never the same one twice. Names that contain it don't collide.
+/// Returns the current time, but never the same value twice, so that names built from it don't collide.
 pub(crate) fn unique() -> Moment {
     static LAST: Mutex<Moment> = Mutex::new(Moment(0));
     let after = |last: Moment| now().max(Moment(last.0 + 1));
@@ -46,7 +46,7 @@ pub fn set(now: Moment) {
     MOCK_OFFSET.set(0);
 }
 
-/// Makes the clock of [`set`] wrong by `milliseconds`, for tests. Returns the previous offset.
+/// Skews the mock clock of [`set`] by `milliseconds`, for tests. Returns the previous offset.
 pub fn set_offset(milliseconds: i64) -> i64 {
     MOCK_OFFSET.replace(milliseconds)
 }
@@ -71,8 +71,8 @@ pub fn parse(text: &str) -> Option<Moment> {
         .map(|timestamp| Moment(timestamp.as_millisecond()))
 }
 
-/// Returns what a clock in `zone` shows at `time`. The zones are part of the program, because the agent's container
-/// has none.
+/// Converts `time` to the local time in `zone`. Uses the bundled time zone database, because the agent's container has
+/// none.
 pub(crate) fn in_zone(time: Moment, zone: &str) -> Option<Moment> {
     let zone = jiff::tz::TimeZoneDatabase::bundled().get(zone).ok()?;
     let offset = zone.to_offset(jiff::Timestamp::from_millisecond(time.0).ok()?);

@@ -88,12 +88,13 @@ pub struct Cluster {
 type CachedServer = Option<(Option<Fingerprint>, Arc<Server>)>;
 
 impl Cluster {
-    /// Returns a cache or a lock that all apps of this process share. Its type identifies it.
+    /// Returns the cache or lock of type `T`, which all apps of this process share.
     pub(crate) fn shared<T: Any + Default + Send + Sync>(&self) -> &T {
         self.shared.get()
     }
 
-    /// Like [`shared`](Self::shared), but the changes of members share it too, although they may use another server.
+    /// Like [`shared`](Self::shared), but also shared with the code that joins, updates and removes members, although
+    /// that code may use another server.
     pub(crate) fn process_wide<T: Any + Default + Send + Sync>(&self) -> &T {
         self.process_wide.get()
     }
@@ -170,7 +171,7 @@ impl Cluster {
         self
     }
 
-    /// Sets the folder that keeps the configurations of OCI images.
+    /// Sets the folder in which the configurations of OCI images are cached.
     #[must_use]
     pub fn with_image_cache(mut self, folder: Option<PathBuf>) -> Self {
         self.image_cache = folder;

@@ -40,7 +40,8 @@ pub fn root_disk<'a>(
     .then_some(disk)
 }
 
-/// Returns the pool of the root disk that the app or one of its profiles declares. Each pool unpacks an image itself.
+/// Returns the pool of the root disk that the app or one of its profiles declares. Incus unpacks an image separately in
+/// each pool.
 pub fn declared_root_pool(spec: &AppSpec, facts: &Facts) -> Option<String> {
     let of_profiles = devices_of_profiles(spec, &facts.profiles);
     let mut devices = spec.workload.devices.values().chain(of_profiles.values());

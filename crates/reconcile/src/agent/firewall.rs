@@ -1,4 +1,5 @@
-//! Reads what the probes of a member's firewall need. `domain_automation::agent::firewall` makes the decisions.
+//! Reads the subnets that the agent needs to probe its member's firewall. `domain_automation::agent::firewall` makes
+//! the decisions.
 
 pub mod reload;
 
@@ -13,10 +14,10 @@ use crate::service::{bridge, host};
 /// Only this project can have bridges.
 const PROJECT: &str = "default";
 
-/// Returns the subnets of the member to which the client is connected. `own_bridge` is that of the agents.
+/// Returns the subnets of the member to which the client is connected. `own_bridge` is the name of the agents' bridge.
 pub async fn subnets(cluster: &Cluster, own_bridge: &str) -> Result<Subnets, Error> {
     let mut networks = networks::of_project(cluster, PROJECT).await?;
-    // The list has only its addresses, and the probe of the NAT needs `ipv4.nat`.
+    // Read the full config of the agents' bridge. The list has only its addresses, and the NAT probe needs `ipv4.nat`.
     if let Some(own) = networks.iter_mut().find(|one| one.name == own_bridge) {
         *own = cluster
             .client

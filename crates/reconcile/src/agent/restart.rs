@@ -10,9 +10,9 @@ use crate::rollout::{Rollout, busy_instances};
 use crate::store::AppRecord;
 use crate::workload::unguarded;
 
-/// Stores `work`, and restarts the workload. Kills it if it doesn't stop within `grace`.
+/// Stores `rollout_record`, and restarts the workload. Kills it if it doesn't stop within `grace`.
 ///
-/// Incus does both halves of a restart in one operation, so the workload also starts if the agent dies meanwhile.
+/// Incus stops and starts the workload in one operation, so the workload starts even if the agent dies meanwhile.
 pub(super) async fn run(
     context: &Context,
     record: &AppRecord,
@@ -23,7 +23,7 @@ pub(super) async fn run(
     let (cluster, Some(spec)) = (&context.cluster, record.spec()) else {
         return Ok(());
     };
-    // A person may be stopping or moving the workload, which then fails its checks.
+    // Skip a workload with a running Incus operation. A user may be stopping or moving it, which makes its checks fail.
     if busy_instances(cluster, &spec.name, &rollout_record)
         .await?
         .contains(workload)

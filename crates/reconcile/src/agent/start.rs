@@ -1,4 +1,5 @@
-//! Starts the workloads of an app after their member has booted, as Incus does for workloads without a standby.
+//! Lets the agent start an app's workloads after their member has booted. Incus does that itself for workloads without
+//! a standby, the member that holds copies for a failover.
 
 use futures_util::future::join_all;
 
@@ -8,7 +9,8 @@ use crate::rollout::Rollout;
 use crate::store::AppRecord;
 use crate::workload;
 
-/// The fence sends no start if a move, a failover or an apply has taken the app since `record` was read.
+/// Starts `workloads`. The fence blocks the start requests if a move, a failover or an apply has taken over the app
+/// since `record` was read.
 pub(super) async fn run(
     context: &Context,
     record: &AppRecord,

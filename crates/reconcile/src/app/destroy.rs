@@ -122,7 +122,7 @@ pub(crate) async fn remove(context: &Context, record: &AppRecord) -> Result<Remo
     };
     crate::rollout::failed_output::delete(&context.cluster, &spec.name, record).await;
     if record.pull.is_some() {
-        // A killed apply has left the note, which is only for display.
+        // Delete the record of an image download that a killed apply has left behind. It is only for display.
         let _ = Box::pin(store::note::delete::<PullRecord>(
             &context.cluster,
             &spec.name,

@@ -14,7 +14,7 @@ use crate::error::Error;
 use crate::protection::moves;
 use crate::store::{self, AppRecord, Fleet};
 
-/// Returns the move that `spec` asks for, if it has a member.
+/// Returns the request to move the app to its `placement.member`, or `None` if `spec` names no member.
 fn request(spec: &AppSpec) -> Option<Request> {
     Some(Request {
         unit: Unit::App(spec.name.clone()),
@@ -26,7 +26,8 @@ fn request(spec: &AppSpec) -> Option<Request> {
     })
 }
 
-/// Returns the move of local data that must come before the next revision, and the spec without its member.
+/// If the app's local data must move before the next revision is published, returns the move request, and the spec with
+/// `placement.member` cleared.
 pub(super) async fn of_data(
     cluster: &Cluster,
     wanted: &ApplyRequest,
@@ -41,7 +42,7 @@ pub(super) async fn of_data(
     let record = retry_transient(|| store::read_fleet(cluster))
         .await?
         .app(&wanted.spec.name);
-    // The preflight refuses a move under a declaration that would erase the root disk.
+    // Don't move the data if the new declaration would erase the root disk. The preflight refuses that declaration.
     let Some(mut spec) = record
         .last_good()
         .filter(|published| published.keeps_root_disk() == wanted.spec.keeps_root_disk())
@@ -65,7 +66,7 @@ pub(super) async fn of_data(
     Ok(request.map(|request| (request, spec)))
 }
 
-/// Returns the workloads without local data that the next revision moves, and the reasons why it can't.
+/// Returns the workloads without local data that the next revision moves, and the issues that prevent the move.
 pub(super) async fn relocations(
     cluster: &Cluster,
     spec: &AppSpec,
@@ -74,7 +75,7 @@ pub(super) async fn relocations(
     let before = fleet.apps.get(&spec.name).and_then(AppRecord::last_good);
     let has_changed =
         before.is_some_and(|before| before.member() != spec.member() && before.stack.is_none());
-    // A kept root disk that hasn't moved yet is in a shared pool.
+    // A kept root disk that was not moved before this point is in a shared pool, so its workload can relocate.
     let may_relocate =
         Method::of(spec) != Method::Copy || spec.keeps_root_disk() && spec.stack.is_none();
     let Some(request) = request(spec).filter(|_| has_changed && may_relocate) else {

@@ -21,7 +21,7 @@ use crate::snapshot::{Snapshot, read_basic};
 use crate::store::{self, AppRecord, Fleet, history, run};
 use crate::{admission, protection, rollout};
 
-/// Returns the revision with which `action` would begin, and changes nothing.
+/// Returns the revision that `action` would publish, and changes nothing.
 pub fn plan(
     context: &Context,
     snapshot: &Snapshot,
@@ -42,7 +42,8 @@ pub fn plan(
     Ok(entry)
 }
 
-/// Waits until the app is off, or healthy. Returns the workloads that it couldn't reach or start.
+/// Performs `action`, and waits until the app is stopped or healthy. Returns the workloads that it couldn't reach or
+/// start.
 pub async fn run(context: &Context, app: &str, action: Action) -> Result<Skipped, Error> {
     let cluster = &context.cluster;
     let snapshot = retry_transient(|| read_basic(cluster)).await?;
@@ -68,7 +69,7 @@ pub async fn run(context: &Context, app: &str, action: Action) -> Result<Skipped
         None => {
             protection::upgrade::keep_failed(cluster, app, &snapshot.fleet).await?;
             store::publish(cluster, app, &entry).await?;
-            // The rollout records each start by itself.
+            // Only a stop needs an event here, because the rollout records each start itself.
             if action == Action::Stop && before.stopped().is_none() {
                 history::add(
                     cluster,
@@ -87,7 +88,8 @@ pub async fn run(context: &Context, app: &str, action: Action) -> Result<Skipped
     Ok(Skipped::after(action, &after.fleet, app, &first, &last))
 }
 
-/// Publishes a restart for the acting agent, and returns at once. Returns `false` if no agent can take it.
+/// Publishes a restart for the acting agent to execute, and returns at once. Returns `false` if no agent can execute
+/// it.
 pub async fn restart_by_agent(context: &Context, app: &str) -> Result<bool, Error> {
     let cluster = &context.cluster;
     let snapshot = retry_transient(|| read_basic(cluster)).await?;
@@ -133,7 +135,8 @@ async fn roll_out(context: &Context, app: &str, revision: u64) -> Result<(), Err
     }
 }
 
-/// Repeats the last apply, with all its checks and its snapshot.
+/// Starts an app whose spec has changed while it was stopped. Repeats the last apply, with all its checks and its
+/// snapshot.
 async fn start_changed(
     context: &Context,
     fleet: &Fleet,
@@ -170,7 +173,7 @@ async fn start_changed(
     applied.map(drop).map_err(|failed| failed.error)
 }
 
-/// Turns the autostart off while the app is stopped, and on again afterwards. Returns what it has read.
+/// Disables autostart if the app is stopped, and enables it again otherwise. Returns the snapshot that it has read.
 pub(super) async fn sync_autostart(context: &Context, app: &str) -> Result<Snapshot, Error> {
     let snapshot = read_basic(&context.cluster).await?;
     let observation = snapshot.app(app);

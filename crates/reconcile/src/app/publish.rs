@@ -53,9 +53,9 @@ type BridgeConfig = BTreeMap<String, String>;
 /// Why a declaration is published.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Purpose {
-    /// A stopped app stays off.
+    /// An ordinary apply. A stopped app stays stopped.
     Apply,
-    /// A stopped app starts with the spec that waits in this revision.
+    /// A user starts a stopped app, with the spec that was deferred in this revision.
     Start { revision: u64 },
 }
 
@@ -67,7 +67,7 @@ struct Prepared {
     resolved: ResolvedSecrets,
     revision: u64,
     relocations: Relocations,
-    /// The workloads that somebody has edited in Incus, each with the keys that make it outdated.
+    /// The workloads that somebody has edited directly in Incus, each with the config keys that mark it as outdated.
     edited: Vec<(Workload, BTreeMap<String, String>)>,
     /// Whether the agent runs the rollout.
     is_for_agent: bool,
@@ -96,7 +96,7 @@ pub(super) async fn publish(
                 wanted.spec.name
             )));
         }
-        // No plan has warned about a lost volume.
+        // A start has no plan that warns about a lost volume, so refuse to replace one with an empty volume.
         prepared.on_loss = OnLoss::Refuse;
     }
     if stopped.is_some() {
@@ -167,7 +167,8 @@ fn prepare_and_move<'a>(
                 .await?;
                 (prepared, has_waited) = (prepare_in_time(context, wanted).await, true);
             }
-            // The plan knew nothing of a loss during the wait.
+            // A volume may have been lost during the wait. The plan didn't warn about that, so refuse to recreate it
+            // empty.
             if let (Ok(prepared), true) = (&mut prepared, has_waited) {
                 prepared.on_loss = OnLoss::Refuse;
             }
@@ -276,7 +277,8 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
         ))
         .await
         {
-            // The user hasn't asked for the check, so old agents must not block the app for it.
+            // The health check is only implied, not declared. If the agents are too old for it, drop it instead of
+            // failing.
             Err(Error::Preflight { .. }) => spec.health = spec.health.declared(),
             waited => drop(waited?),
         }
@@ -308,7 +310,7 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
     refuse(&spec, issues)?;
     let on_loss = retry_transient(|| lifecycle::on_loss(cluster, fleet, &spec.name)).await?;
     let edited = seen.into_marks();
-    // The agent would take the revision before the workloads have their marks.
+    // Don't leave the rollout to the agent if workloads were edited: it would begin before they are marked as outdated.
     let is_for_agent = !wanted.waits
         && edited.is_empty()
         && can_leave_to_agent(cluster, &snapshot, &spec)
@@ -327,7 +329,8 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
     })
 }
 
-/// Reads the cluster once its agents can read the new revision. Also returns the config of a new bridge for the app.
+/// Waits until the agents are new enough to read the revision, and then reads the cluster. Also returns the config of a
+/// new bridge for the app.
 async fn read(
     cluster: &Cluster,
     wanted: &ApplyRequest,
@@ -349,7 +352,8 @@ async fn read(
         // Imported instances stay on their bridge.
         if wanted.imported.is_empty() && spec.gains_address(live_spec(&snapshot.fleet, &spec.name))
         {
-            // The app keeps this choice, and a single late heartbeat makes Incus list a member as offline.
+            // Retry for a while if a member is offline. The choice of bridge is permanent, and a single late heartbeat
+            // makes Incus list a member as offline.
             if bridge::is_blocked(&snapshot.listing) && !offline.is_exhausted() {
                 sleep(PROBE_INTERVAL).await;
                 continue;
@@ -388,7 +392,7 @@ async fn image_config(
     let recorded = same.find_map(|earlier| earlier.image.config.clone());
     let lacks_home = passes_home != Some(false) && recorded.iter().any(ImageConfig::lacks_home);
     let recorded = recorded.filter(|_| !lacks_home);
-    // Without the configuration, the app would get another home than it has now.
+    // Without the image's configuration, the app's `$HOME` would change.
     let has_home = passes_home == Some(true)
         && (lacks_home
             || before

@@ -1,4 +1,4 @@
-//! Removes a destroyed app: its workloads, then its volumes and what else it has had, and then its records.
+//! Removes a destroyed app: first its workloads, then its volumes and other resources, and last its records.
 
 use crate::context::retry::retry_transient;
 use crate::error::Error;
@@ -67,7 +67,7 @@ impl Rollout<'_> {
         })
         .await?;
         if self.spec.keeps_root_disk() {
-            // The member of the disk may be offline, which must not stop the destroy.
+            // Ignore errors: the disk's member may be offline, which must not stop the destroy.
             let _ = Box::pin(root_disk::finish_detaches(&self.fence(), &self.spec.name)).await;
         }
         let left = match &volumes {
@@ -105,7 +105,7 @@ impl Rollout<'_> {
         declared: &BTreeMap<String, Volume>,
     ) -> Result<Vec<ObservedVolume>, Error> {
         let cluster = self.cluster();
-        // A profile may have chosen the pool of the root disk.
+        // Accept the root disk in any pool, because a profile may have chosen its pool.
         let pool_of = |volume: &str| {
             cluster
                 .pool_of(declared.get(volume).filter(|_| volume != ROOT_DISK)?)

@@ -1,4 +1,5 @@
-//! Decides who owns the folders of `subpath`. Incus creates a missing one when the workload starts.
+//! Decides the owner and mode of the folders that apps mount from a shared volume with `subpath`. Incus creates a
+//! missing folder when the workload starts.
 //!
 //! A new folder gets the owner and the permissions of its volume. The result doesn't depend on which app starts first.
 
@@ -32,8 +33,8 @@ pub fn disks(devices: &Devices, stack: &StackSpec, observed: &ObservedStack) -> 
     disks
 }
 
-/// Returns the folders of `volume` that Incus may have created for `apps`, with parents first. Those of root go to the
-/// volume's first owner.
+/// Returns the folders of `volume` that Incus may have created for `apps`, with parents first. When the volume gets its
+/// first owner, the caller also gives it those folders that root owns.
 pub fn folders<'a>(apps: impl Iterator<Item = &'a AppSpec>, volume: &str) -> BTreeSet<String> {
     let mounts = apps.flat_map(|app| app.stack_volumes.values());
     let subpaths = mounts

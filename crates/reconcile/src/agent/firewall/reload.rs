@@ -1,4 +1,4 @@
-//! Loads the rules of an agent's member again. Each step may run twice.
+//! Reloads the firewall rules on an agent's member after another program has flushed nftables. Each step is idempotent.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -22,7 +22,8 @@ use crate::observe::facts::server_info;
 use crate::service::on;
 use crate::store::history;
 
-/// Makes the agent's next start load the isolation of `bridges`. Returns whether the hook has changed.
+/// Sets the start hook with which the agent's next start loads the isolation rules of `bridges`. Returns whether the
+/// hook has changed.
 pub async fn set_hook(
     cluster: &Cluster,
     own: &Workload,
@@ -39,15 +40,16 @@ pub async fn set_hook(
     .await
 }
 
-/// Loads the tables of private networks and of hairpin connections.
+/// Reloads the nftables tables for private networks and for hairpin connections.
 pub async fn tables(cluster: &Cluster, own: &Workload) -> Result<(), Error> {
     let deadline = Deadline::new(CancellationToken::new(), Duration::from_secs(300));
     hooks::reload(&Context::new(cluster, &deadline), &own.member).await
 }
 
-/// Makes Incus load the rules of the member's bridges, and the filters of `workloads`.
+/// Makes Incus reload the firewall rules of the member's bridges, and the NIC filters of `workloads`.
 ///
-/// The bridge `probed` comes last, and only if all else has worked. So the probe keeps failing until then.
+/// The bridge `probed` is reloaded last, and only if everything else has succeeded. So the agent's probe of that bridge
+/// keeps failing until the repair is complete.
 pub async fn incus_rules(
     cluster: &Cluster,
     own: &Workload,
@@ -99,7 +101,7 @@ async fn reload_filters(cluster: &Cluster, workload: &str) -> Result<(), Error> 
     Ok(())
 }
 
-/// Adds a repair to the history, where the user finds it after the problem has gone.
+/// Records the repair in the event history, so that the user can see it after the problem is gone.
 pub async fn record(cluster: &Cluster, own: &Workload, text: &str) {
     let author = Author {
         name: own.name.clone(),

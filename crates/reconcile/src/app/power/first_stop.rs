@@ -1,4 +1,5 @@
-//! Stops an app or a stack that no apply has created yet. `publish` gives the stop to each new app.
+//! Records a "first stop": a stop of an app or a stack that no apply has created yet. `publish` then creates each of
+//! its new apps in the stopped state.
 
 use domain_fleet::store::first_stop::FirstStop;
 use domain_fleet::unit::Unit;
@@ -16,7 +17,7 @@ pub async fn set(cluster: &Cluster, unit: &Unit) -> Result<(), Error> {
         .fleet
         .check_first_stop(unit)
         .map_err(Error::refused)?;
-    // The time of the first stop tells which apps were created stopped, so a repeated command keeps it.
+    // Keep the timestamp of an existing first stop, because it identifies the apps that were created stopped.
     if snapshot.fleet.first_stops.contains_key(unit) {
         return Ok(());
     }
@@ -28,7 +29,7 @@ pub async fn set(cluster: &Cluster, unit: &Unit) -> Result<(), Error> {
     note::write(cluster, unit, &stop).await
 }
 
-/// Lets applies start the new apps of `unit` again. Returns false if they do so already.
+/// Removes the first stop of `unit`, so that applies start its new apps again. Returns false if it had none.
 pub async fn end(cluster: &Cluster, fleet: &Fleet, unit: &Unit) -> Result<bool, Error> {
     let is_set = fleet.first_stops.contains_key(unit);
     if is_set {

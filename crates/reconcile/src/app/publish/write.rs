@@ -52,7 +52,8 @@ pub(super) async fn write(
                 tracing::warn!("the app gets no bridge of its own: {}", error.describe())
             })
             .is_ok();
-        // The rollout renders the NIC from the cached `Facts`, which lack the bridge. A failed read empties the cache.
+        // Refresh the cached `Facts`: the rollout renders the NIC from them, and they lack the new bridge. A failed
+        // read empties the cache.
         let _ = facts::read(cluster).await;
     }
     let (number, secrets) = store_secrets(cluster, &before, revision, resolved, &spec).await?;

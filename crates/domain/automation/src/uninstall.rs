@@ -1,5 +1,5 @@
-//! Decides what `homelabctl uninstall` deletes: what a `tofu destroy` leaves in Incus. It recognises our objects by their
-//! names together with their marks, so a user's copy of one stays.
+//! Decides what `homelabctl uninstall` deletes: the objects that `tofu destroy` leaves in Incus. An object counts as
+//! ours only if both its name and its markers match, so a user's copy of one is kept.
 
 use std::collections::BTreeMap;
 
@@ -30,7 +30,7 @@ pub struct Leftovers {
 }
 
 impl Leftovers {
-    /// Adds the volume if it is ours, and no instance of the user has it.
+    /// Adds the volume if it is ours, and none of the user's instances uses it.
     pub fn add_volume(&mut self, mut volume: StoredVolume) {
         volume.users.retain(|user| !self.instances.contains(user));
         let is_copy = volume.name.starts_with("homelab.")
@@ -48,8 +48,8 @@ impl Leftovers {
     }
 }
 
-/// Refuses while anything is declared or running. `instances` are all but the helpers. They may belong to another fleet,
-/// whose volumes look like ours.
+/// Refuses to uninstall while anything is declared or running. `instances` are all instances except our helpers. They
+/// may belong to another fleet, whose volumes look like ours.
 pub fn check<'a>(
     fleet: &Fleet,
     instances: impl Iterator<Item = (&'a str, Option<&'a Config>)>,
@@ -87,7 +87,8 @@ pub fn check<'a>(
     }
 }
 
-/// The project of our workloads may hold the records of another fleet.
+/// Whether a profile is ours. Records count only in our fleet project, because the project of our workloads may hold
+/// the records of another fleet.
 pub fn is_our_profile(name: &str, config: &Config, is_fleet_project: bool) -> bool {
     name.starts_with(dry_run::PREFIX)
         || is_fleet_project
@@ -95,7 +96,7 @@ pub fn is_our_profile(name: &str, config: &Config, is_fleet_project: bool) -> bo
             && config.keys().any(|key| key.starts_with(KEY_PREFIX))
 }
 
-/// Whether an app in `project` had this bridge.
+/// Whether homelab created this bridge for an app in `project`.
 pub fn is_our_bridge(project: &str, name: &str, description: &str) -> bool {
     description
         .strip_prefix("homelab app ")

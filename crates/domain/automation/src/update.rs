@@ -1,7 +1,8 @@
 //! Automatic updates of the apps with `image.track = "auto"`.
 //!
-//! The acting agent looks each image up. For a new digest it publishes the app's next revision, and rolls that out like
-//! an interrupted apply. If the rollout fails, it rejects the digest and publishes the last good spec again.
+//! The acting agent resolves each image tag. If the digest is new, it publishes the app's next revision, and rolls that
+//! out as it would an interrupted apply. If the rollout fails, it rejects the digest and publishes the last good spec
+//! again.
 
 mod decide;
 pub(crate) mod report;
@@ -19,7 +20,7 @@ use domain_spec::value::issue::Issue;
 pub use decide::{Step, next_step};
 pub use volumes::{check_volumes, describe_finished};
 
-/// Refuses automatic updates that could change data without a way back.
+/// Refuses automatic updates of an app that has volumes, but no snapshots to restore them from.
 pub fn check_snapshot(spec: &AppSpec, fleet: &Fleet) -> Option<Issue> {
     let protection = if spec.stack.is_some() {
         fleet.protection(&Unit::of(spec))

@@ -1,4 +1,5 @@
-//! The use of CPU, memory and disks. Nothing stores it, and no repair depends on it.
+//! Types for the CPU, memory and disk usage of members, workloads and volumes. Usage is never stored, and no repair
+//! depends on it.
 
 pub mod forecast;
 pub mod mounts;
@@ -9,11 +10,11 @@ use std::collections::BTreeMap;
 use domain_spec::value::moment::Moment;
 use serde::{Deserialize, Serialize};
 
-/// It lacks what Incus doesn't report.
+/// The resource usage of the fleet. Whatever Incus doesn't report is missing.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Usage {
-    /// A server without a cluster has its host name here.
+    /// By member name. A standalone server is listed under its host name.
     pub members: BTreeMap<String, MemberUsage>,
     /// The running workloads, by instance name.
     pub workloads: BTreeMap<String, WorkloadUsage>,
@@ -28,7 +29,7 @@ pub struct Fill {
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberUsage {
-    /// The load average of a minute.
+    /// The one-minute load average.
     pub cpu_millicores: Fill,
     pub memory_bytes: Fill,
     pub pool_bytes: BTreeMap<String, Fill>,
@@ -63,7 +64,7 @@ pub struct VolumeUsage {
     pub size_bytes: Option<u64>,
 }
 
-/// The sums of one app.
+/// The total usage of one app.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 pub struct AppUsage {
     pub cpu_millicores: Option<u64>,

@@ -1,5 +1,5 @@
-//! The newest stamps that a device has accepted. It keeps them in a label of Podman, so older data of the server also
-//! loses after a reboot.
+//! Protects a device against outdated data on the NATS server. The checkpoint holds the newest stamps (record versions)
+//! that the device has accepted. The device stores it in a Podman label, so it still refuses older data after a reboot.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,7 +31,8 @@ impl Refused {
 }
 
 impl Checkpoint {
-    /// Accepts what is not older than the checkpoint. Returns the rest, and the apps that must stay as they are.
+    /// Accepts the records that are not older than the checkpoint. Returns the refused records, and the apps that must
+    /// stay unchanged.
     pub(crate) fn advance(
         &mut self,
         document: &Document,

@@ -1,4 +1,5 @@
-//! How to reach the NATS server, and the file in which a device keeps its settings.
+//! The settings of a device (a machine outside the cluster that runs apps with Podman): its config file, its paths, and
+//! how it reaches the NATS server.
 
 use core::time::Duration;
 use std::path::PathBuf;
@@ -39,14 +40,14 @@ pub struct Login {
     pub password: Secret,
 }
 
-/// A version ignores the fields of later ones, because the updater is older than the agent.
+/// The config file of a device. Unknown fields are ignored, because the updater may be older than the device's agent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Config {
     pub name: String,
     pub server: Server,
     pub podman_socket: PathBuf,
     pub allow_exec: bool,
-    /// The time between two snapshots, and between two heartbeats.
+    /// The interval of the periodic reads from the server, and of the heartbeats.
     #[serde(with = "milliseconds")]
     pub resync_interval: Duration,
 }
@@ -65,7 +66,7 @@ impl Login {
     }
 }
 
-/// The message omits the input, which may hold a password.
+/// Validates the URL of a NATS server. The error omits the input, which may hold a password.
 pub fn check_url(url: &str) -> Result<(), &'static str> {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || ".-:[]".contains(letter);
     let has_port = |rest: &str| match rest.rsplit_once(':') {

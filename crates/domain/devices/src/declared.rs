@@ -15,7 +15,7 @@ use super::spec::AppSpec;
 
 pub const MAX_CONTAINERS: usize = 32;
 
-/// The limit of one app as JSON. All apps of a device share one message of NATS.
+/// The size limit of one app as JSON. All apps of a device must fit into one NATS message.
 pub const MAX_APP_BYTES: usize = 256 << 10;
 
 #[derive(Debug, Clone, Default)]
@@ -39,7 +39,7 @@ pub struct DeclaredContainer {
 }
 
 impl DeclaredApp {
-    /// Returns the placement, also while other values are unknown.
+    /// Returns the placement if it is known, even while other values are unknown.
     pub fn known_placement(&self) -> Option<Placement> {
         self.placement.known()?.read(&mut Vec::new())
     }

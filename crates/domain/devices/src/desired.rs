@@ -1,4 +1,5 @@
-//! What a device knows about its apps. Each start rebuilds it from the server and the checkpoint.
+//! The desired state of a device: the apps that it should run. The device's agent rebuilds it at each start from the
+//! NATS server and the checkpoint.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,13 +11,14 @@ use super::document::{Content, Document, Revision, Stored, entry_revision};
 use super::spec::AppSpec;
 use super::upgrade::Upgrade;
 
-/// An app is an orphan once this many complete snapshots in a row have lacked it.
+/// An app is orphaned once it is missing from this many successful periodic reads in a row.
 const ORPHAN_SNAPSHOTS: u32 = 2;
 
 /// Why the device has read its document.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cause {
-    /// The periodic read. Only these count for orphans, so that some time passes before the device removes one.
+    /// The periodic read. Only these reads count toward orphaning an app, so that some time passes before the device
+    /// removes it.
     Snapshot,
     /// The server has announced a change, or the connection is back.
     Event,
@@ -42,14 +44,15 @@ pub struct Desired {
     /// The apps that stay as they are, because the server has older data.
     held: BTreeSet<String>,
     removed: BTreeSet<String>,
-    /// The complete snapshots in a row, up to [`ORPHAN_SNAPSHOTS`].
+    /// The number of successful periodic reads in a row, up to [`ORPHAN_SNAPSHOTS`].
     snapshots: u32,
-    /// The snapshots since a document last had the app. It lists only apps that are no orphans yet.
+    /// For each app, the number of periodic reads since a document last listed it. Orphaned apps have no entry.
     absences: BTreeMap<String, u32>,
 }
 
 impl Desired {
-    /// Takes the answer of the server. Only those parts of a readable document count that are not older than the checkpoint.
+    /// Updates the desired state from the server's response. Ignores an unreadable document, and any part that is older
+    /// than the checkpoint.
     pub fn update(&mut self, device: &str, stored: Option<&Stored<Document>>, cause: Cause) {
         let (stored, document) = match stored.map(|stored| (stored, &stored.content)) {
             Some((stored, Content::Value(document))) if document.device == device => {

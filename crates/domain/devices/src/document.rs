@@ -1,4 +1,5 @@
-//! The one document that a device reads: all its apps with their secrets, and the version of its agent.
+//! The document that a device reads from the NATS server. It holds all apps of the device with their secrets, and the
+//! version of the device's agent.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +9,7 @@ use serde_json::Value as Json;
 
 use super::stamp::Stamps;
 
-/// The place of a value in the history of its bucket.
+/// The position of a value in the history of its NATS key-value bucket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Revision {
     pub sequence: u64,
@@ -17,7 +18,8 @@ pub struct Revision {
 }
 
 impl Revision {
-    /// A lower sequence with a later time means that the server has lost its data, and counts from 1 again.
+    /// Whether this revision has a higher sequence or a later time. A lower sequence with a later time means that the
+    /// server has lost its data, and counts from 1 again.
     pub fn is_newer_than(self, other: Self) -> bool {
         self.sequence > other.sequence || self.stored_at > other.stored_at
     }
@@ -56,22 +58,22 @@ impl<T> Stored<T> {
     }
 }
 
-/// It has no `Debug`, because it holds secrets.
+/// The desired state of one device. It has no `Debug`, because it holds secrets.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Document {
-    /// A device ignores the document of another one.
+    /// The device's name. A device ignores a document that names another one.
     pub device: String,
     /// An [`Entry`] for each app. Each is parsed alone, so a malformed one affects no other.
     pub apps: BTreeMap<String, Json>,
-    /// The apps that were removed last. The device removes them at once.
+    /// The most recently removed apps. The device removes them at once.
     #[serde(default)]
     pub removed: Vec<String>,
-    /// A `Upgrade`, or null.
+    /// An `Upgrade`, or null.
     #[serde(default)]
     pub agent: Json,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stamps: Option<Stamps>,
-    /// The fields of later versions.
+    /// Fields that later versions have added.
     #[serde(flatten)]
     pub other: BTreeMap<String, Json>,
 }
@@ -80,7 +82,7 @@ pub struct Document {
 pub struct Entry<'a> {
     /// The sequence of the app's record.
     pub revision: u64,
-    /// A `AppSpec`.
+    /// An `AppSpec`.
     pub spec: &'a Json,
 }
 

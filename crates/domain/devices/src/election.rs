@@ -1,15 +1,16 @@
-//! Decides which of two machines with one name acts. An agent sends a bid in a ping to its own name. An answer means that
-//! another agent acts. Bids carry durations, so no clocks are compared.
+//! Elects the acting agent if two machines use the same device name. An agent sends a ping with a bid to its own device
+//! name, and a reply means that another agent is acting. Bids carry durations, so no clocks are compared.
 
 use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// A waiting agent takes over after this many resync intervals without an answer. A reboot of the acting one is shorter.
+/// A waiting agent takes over after this many resync intervals without a reply. A reboot of the acting agent's machine
+/// takes less time.
 pub const TAKEOVER_INTERVALS: u32 = 5;
-/// The status names a rival for this many resync intervals after its last bid.
+/// The status reports a second machine with the same name for this many resync intervals after its last bid.
 pub const RIVAL_INTERVALS: u32 = 2;
-/// The delay of a bid can explain a smaller difference between two terms.
+/// Terms that differ by less than this count as equal, because the latency of a bid could explain the difference.
 const TOLERANCE: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,4 +1,4 @@
-//! The requests that a device answers at once: a ping, and one bounded command.
+//! The requests that a device answers directly: a ping, and a command with limits on its time and output.
 
 use core::time::Duration;
 
@@ -6,10 +6,10 @@ use domain_spec::app::health::milliseconds;
 use domain_spec::value::moment::Moment;
 use serde::{Deserialize, Serialize};
 
-/// The limit of stdout, and that of stderr.
+/// The size limit of stdout, and separately of stderr.
 pub const MAX_OUTPUT_BYTES: usize = 64 << 10;
 
-/// The rights of a device let it answer for a minute longer.
+/// The longest timeout of a command. A device's NATS permissions let it reply for one minute longer.
 pub const MAX_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 
 /// How long after the ping a command may still start.
@@ -28,7 +28,8 @@ pub struct Request {
     pub command: Vec<String>,
     #[serde(with = "milliseconds")]
     pub timeout: Duration,
-    /// By the device's clock. A request may wait in a stalled connection, and must not run afterwards.
+    /// The deadline by the device's clock. A request may be delayed in a stalled connection, and must not run after
+    /// this time.
     pub expires: Moment,
 }
 

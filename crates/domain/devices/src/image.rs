@@ -16,7 +16,7 @@ pub struct ImageName {
     pub is_plain_http: bool,
 }
 
-/// The message omits the input, which may hold a password.
+/// An invalid image name. The message omits the input, which may hold a password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ParseError {
     #[error(
@@ -79,7 +79,8 @@ pub struct ImageInfo {
 }
 
 impl ImageInfo {
-    /// `emulators` are the names in `/proc/sys/fs/binfmt_misc`.
+    /// Whether the image runs on the architecture `machine`, natively or emulated. `emulators` are the names in
+    /// `/proc/sys/fs/binfmt_misc`.
     pub fn runs_on(&self, machine: &str, emulators: &[String]) -> bool {
         let (kernel, qemu) = match self.architecture.as_str() {
             "" => return true,

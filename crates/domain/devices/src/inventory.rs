@@ -1,5 +1,5 @@
-//! The records of all devices and their apps, which only operators can read. Each device's [`Document`] is a function
-//! of them.
+//! The records of all devices and their apps on the NATS server, which only operators can read. Each device's
+//! [`Document`] is derived from these records.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ use super::spec::{AppSpec, Claim};
 use super::status::Status;
 use super::upgrade::Upgrade;
 
-/// The limit of all apps of one device. With its headers, a document fits into the default message of NATS, 1 MiB.
+/// The size limit of a device's document. With its headers, it fits NATS's default message limit of 1 MiB.
 pub const MAX_DOCUMENT_BYTES: usize = 1000 << 10;
 
 /// How many removed apps a document lists. A device removes older ones as orphans.
@@ -42,7 +42,7 @@ pub struct Device {
 #[serde(deny_unknown_fields)]
 pub struct App {
     pub placement: Placement,
-    /// An [`AppSpec`]. It stays JSON, so that an older provider passes the app of a later one on unchanged.
+    /// An [`AppSpec`]. It stays JSON, so that an older provider forwards an app that a newer one has written unchanged.
     pub spec: Json,
 }
 
@@ -129,7 +129,8 @@ impl Inventory {
             .filter_map(|device| self.new_document(device))
     }
 
-    /// Returns the document that the device must get, unless it has it. A device with an unreadable record is left alone.
+    /// Returns the device's new document, or `None` if the stored one is up to date. A device with an unreadable record
+    /// is left alone.
     pub fn new_document(&self, device: &str) -> Option<Document> {
         let (record, old) = (
             self.devices
@@ -174,7 +175,7 @@ impl Inventory {
         }));
         let mut removed = old.removed;
         for (name, entry) in old.apps {
-            // Only a deleted record removes an app. A missing one means that the server has lost data.
+            // Only an explicitly deleted record removes an app. A missing record means that the server has lost data.
             if self.apps.get(&name).is_none_or(Stored::is_unreadable)
                 && self.devices[device].value().is_some()
             {
@@ -183,7 +184,7 @@ impl Inventory {
                 removed.push(name);
             }
         }
-        // A restored document lacks the apps that came after the backup.
+        // A document restored from a backup lacks the apps that were added later. The device reports those as refused.
         for name in self
             .status(device)
             .iter()
@@ -210,13 +211,14 @@ impl Inventory {
         }
     }
 
-    /// Returns why devices couldn't run their apps together. With `only`, it looks only at the problems of that app.
+    /// Returns the conflicts between apps on the same device, and the documents that are too large. `only` limits the
+    /// result to one app.
     pub fn problems(&self, only: Option<&str>) -> Vec<String> {
         let is_wanted = |app: &str| only.is_none_or(|only| only == app);
         let mut problems = Vec::new();
-        // No device runs these records.
+        // Skip stale records, because no device runs them.
         let stale = self.stale_apps();
-        // Devices with the same apps have the same problems, so the first of them stands for all.
+        // Devices with the same apps have the same problems, so check only the first of them.
         let mut seen = BTreeSet::new();
         for device in self.devices.keys() {
             let apps = Vec::from_iter(

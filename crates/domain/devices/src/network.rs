@@ -1,5 +1,5 @@
-//! Decides whether the containers must restart for the device's network. Podman reads the routes and the name servers
-//! when its first container starts, and keeps them until its last one has stopped.
+//! Decides whether a device's containers must restart after its network has changed. Podman reads the routes and the
+//! name servers when its first container starts, and keeps them until its last one has stopped.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,7 +10,7 @@ pub struct Network {
 }
 
 impl Network {
-    /// Takes the texts of `/etc/resolv.conf` and `/proc/net/route`.
+    /// Parses the contents of `/etc/resolv.conf` and `/proc/net/route`.
     pub fn parse(resolver: &str, routes: &str) -> Self {
         let servers = resolver.lines().filter_map(|line| {
             line.trim()
@@ -26,7 +26,8 @@ impl Network {
         }
     }
 
-    /// Whether containers that started with `old` lack something. A network that has gone restarts nothing.
+    /// Whether containers that started with the network `old` must restart to use this one. Losing the network never
+    /// causes a restart.
     pub fn supersedes(&self, old: &Self) -> bool {
         let has_other_server = !self.name_servers.is_empty()
             && old

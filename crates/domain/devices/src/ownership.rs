@@ -1,4 +1,4 @@
-//! Decides what a record means to a resource, and whether the resource may write it.
+//! Decides whether an OpenTofu resource owns the record of a device or an app on the NATS server, and may write it.
 
 use serde_json::Value as Json;
 
@@ -6,11 +6,11 @@ use super::document::{Content, Revision, Stored};
 use super::inventory::{Inventory, Record};
 use super::wait::Subject;
 
-/// What the state knows about the record of a resource.
+/// What a resource's prior state says about its record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Prior {
     pub owner: String,
-    /// A state of version 0.2 has none.
+    /// `None` in a state that version 0.2 wrote.
     pub revision: Option<Revision>,
 }
 
@@ -66,7 +66,7 @@ impl Inventory {
         Some(self.header(subject)?.revision)
     }
 
-    /// `prior` is `None` for a create.
+    /// Classifies the stored record from a resource's point of view. `prior` is `None` for a create.
     pub fn record_state(&self, subject: Subject<'_>, prior: Option<&Prior>) -> RecordState {
         let Some(stored) = self.header(subject) else {
             return RecordState::Stale;
@@ -85,10 +85,12 @@ impl Inventory {
         }
     }
 
-    /// Returns the owner of the new record, or `None` if it needs a new one.
+    /// Checks that the resource may write the record. Returns the owner ID to write, or `None` if the resource needs a
+    /// new one.
     ///
     /// A create takes over a record with the same declaration, which an interrupted apply or a replaced resource has
-    /// written. It never takes the owner too, or the destroy of that resource would delete the record.
+    /// written. It never reuses that record's owner ID, because destroying the replaced resource would then delete the
+    /// record.
     pub fn admit(
         &self,
         subject: Subject<'_>,
@@ -107,7 +109,7 @@ impl Inventory {
     }
 }
 
-/// Treats a missing attribute as null, because later versions add attributes.
+/// Compares two declarations. A missing attribute equals null, because later versions add attributes.
 fn is_same(one: &Json, other: &Json) -> bool {
     match one.as_object().zip(other.as_object()) {
         Some((left, right)) => left

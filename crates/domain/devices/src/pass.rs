@@ -18,7 +18,7 @@ pub struct Observed {
     pub app: Option<String>,
     pub hash: Option<String>,
     pub state: State,
-    /// The time of the last start, in seconds. It tells two runs apart.
+    /// The time of the last start, in seconds. It distinguishes one run from the next.
     pub started_at: i64,
     /// How often Podman itself has restarted the container.
     pub restarts: u32,
@@ -49,9 +49,11 @@ pub enum Step<'a> {
 }
 
 impl Step<'_> {
-    /// Whether the pass ends the steps of an app before this one. `planned` is the document that the steps come from.
+    /// Whether the pass skips this step and the app's remaining ones. `planned` is the desired state that the steps
+    /// were computed from.
     ///
-    /// Only a change of this very app ends them at any step. Otherwise a stopped container gets its successor first.
+    /// A change to this app cancels at any step. `is_stopping` cancels only before a stop, so a container that is
+    /// already stopped gets its replacement first.
     pub fn is_cancelled(
         &self,
         app: &str,
@@ -132,7 +134,7 @@ pub fn converge<'a>(
         if own().any(|one| one.name == *name && is_current(one)) {
             continue;
         }
-        // A port may move here from a container whose turn comes later.
+        // A port may move here from a container that is replaced later in this loop, so remove that one now.
         let is_in_the_way = |one: &mut &Observed| {
             one.name == *name || container.port_claims().any(|port| one.holds(&port))
         };

@@ -1,6 +1,6 @@
-//! What a device remembers between its passes: failed attempts and the health of containers. It says what is due, and
-//! builds the reports. All times count from the start of the process, because a device without a battery has no clock
-//! at its boot.
+//! What a device's agent remembers between passes: failed attempts and the health of containers. It decides which
+//! retries are due, and builds the status reports. All times count from the start of the process, because a device
+//! without a clock battery doesn't know the time at boot.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -27,12 +27,14 @@ pub struct Progress {
 }
 
 impl Progress {
-    /// Takes a new document. Every app gets an attempt at once, because another app may have made room for it.
+    /// Handles a new document. Every app is retried at once, because a change to another app may have resolved its
+    /// conflict.
     pub fn advance(&mut self, before: &Desired, desired: &Desired) {
         if before.revision != desired.revision {
             let is_unchanged = |app: &str| before.apps.get(app) == desired.apps.get(app);
             self.failures.retain(|app, _| is_unchanged(app));
-            // The change may cure a container that it doesn't replace, for example through its database.
+            // A change to an app may fix a container without replacing it, for example by fixing its database. So reset
+            // the app's trials that haven't passed.
             self.trials
                 .retain(|(app, _), trial| is_unchanged(app) || trial.has_passed());
             self.failures
@@ -56,7 +58,7 @@ impl Progress {
         );
     }
 
-    /// Forgets the apps that are gone, and the containers that are gone or must go.
+    /// Forgets the apps that are gone, and the containers that are gone or about to be removed.
     pub fn retain(&mut self, desired: &Desired, observed: &[Observed]) {
         self.trials.retain(|(app, id), _| {
             !desired.must_remove(app) && observed.iter().any(|one| one.id == *id)

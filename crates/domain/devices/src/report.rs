@@ -1,4 +1,4 @@
-//! What operators see of the devices, in a plan and in `homelabctl status`.
+//! Builds the status of the devices that operators see in a plan and in `homelabctl status`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,7 +36,7 @@ pub struct DeviceView {
 }
 
 impl Snapshot {
-    /// Whether an apply has work to do on the server although the record is as declared.
+    /// Whether an apply still has work to do on the server, even though the record matches the declaration.
     pub fn is_unfinished(&self, subject: Subject<'_>) -> bool {
         let fleet = &self.fleet;
         match subject {
@@ -56,8 +56,8 @@ impl Snapshot {
         }
     }
 
-    /// Whether an apply must wait for an app again: it fails on a device that is online, or it doesn't serve there although
-    /// the last apply has stopped waiting.
+    /// Whether an apply must wait for an app again. It must if the app fails on an online device, or if the last apply
+    /// gave up waiting and the app still doesn't serve there.
     pub fn is_unsettled(&self, app: &str, was_unfinished: bool) -> bool {
         self.online.iter().any(|device| {
             let entry = self
@@ -99,7 +99,8 @@ impl Snapshot {
         }
     }
 
-    /// Keeps an apply from warning about the old records that its later changes replace.
+    /// Clears the refused apps from the statuses, so that an apply doesn't warn about old records that it is about to
+    /// replace.
     pub fn forget_refusals(&mut self) {
         for stored in self.fleet.statuses.values_mut() {
             if let Content::Value(status) = &mut stored.content {

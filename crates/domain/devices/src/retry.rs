@@ -1,4 +1,4 @@
-//! The growing pause between the attempts of something that keeps failing.
+//! The exponential backoff for an operation on a device that keeps failing.
 
 use core::time::Duration;
 
@@ -18,7 +18,7 @@ pub struct Retry {
 }
 
 impl Retry {
-    /// Counts one more failure than `earlier`.
+    /// Records a failure. `earlier` is the retry state after the previous one.
     pub fn after(earlier: Option<Self>, error: &str, now: Moment) -> Self {
         let before = earlier.map_or(0, |earlier| earlier.failures);
         let pause = Duration::from_secs(2_u64.saturating_pow(before)).min(LONGEST_PAUSE);

@@ -35,7 +35,7 @@ pub enum Step {
 #[derive(Debug)]
 pub(super) enum Obstacle<'a> {
     Rejected(&'a Rejection),
-    /// A restore has left the image.
+    /// A restore has moved the app off this image.
     Restored,
     NoSnapshot(Issue),
     /// The update would erase the root disk of this workload.
@@ -49,7 +49,7 @@ pub(super) enum Obstacle<'a> {
 }
 
 pub fn next_step(view: &FleetView<'_>, spec: &AppSpec, record: &AppRecord) -> Option<Step> {
-    // The end of an update repairs the app, if it changes anything.
+    // Finishing or reverting an update counts as a repair, so whatever blocks a repair blocks it too.
     if operation::blocker(
         view.fleet,
         Kind::Repair,
@@ -89,7 +89,7 @@ pub fn next_step(view: &FleetView<'_>, spec: &AppSpec, record: &AppRecord) -> Op
     }
 }
 
-/// Returns the digest that the app's tag points to, if the app has another one, and what keeps the app from getting it.
+/// Returns the digest that the app's tag points to, if the app runs a different one, and whatever blocks the update.
 pub(super) fn newer_image<'a>(
     view: &FleetView<'a>,
     spec: &AppSpec,
@@ -114,7 +114,7 @@ pub(super) fn newer_image<'a>(
     let mature_at = tag
         .first_seen
         .plus(Duration::from_secs(spec.image.min_age_seconds.unwrap_or(0)));
-    // The tag may have moved on since a lookup that is long ago.
+    // If the last lookup is old, the tag may point to another digest by now.
     let is_outdated =
         view.now.since(tag.checked_at) > fleet.image_check_interval().saturating_mul(2);
     let unit = Unit::of(spec);

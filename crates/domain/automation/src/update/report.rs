@@ -13,10 +13,10 @@ use domain_spec::image::Track;
 use super::decide::{Obstacle, newer_image};
 use super::short_digest;
 
-/// After this time, failing lookups are a problem. Before, they are a note.
+/// Failing image lookups are reported as a note at first, and as a problem after this time.
 const LOOKUP_PATIENCE: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// Returns the note about a newer image that the app doesn't get now.
+/// Returns a note that explains why the app isn't updated to a newer image now.
 pub(crate) fn note(view: &FleetView<'_>, spec: &AppSpec, record: &AppRecord) -> Option<Finding> {
     let (app, fleet) = (&spec.name, view.fleet);
     if spec.image.track == Track::Auto && fleet.agent().is_none() {
@@ -45,7 +45,7 @@ pub(crate) fn note(view: &FleetView<'_>, spec: &AppSpec, record: &AppRecord) -> 
                 .since(rejection.at)
             }
         }
-        // The report of the data has a note about this.
+        // The data protection report already has a note about this.
         Obstacle::Restored => return None,
         Obstacle::NoSnapshot(issue) => waits(&issue.detail),
         Obstacle::RootDisk(workload) => Finding::new(

@@ -1,4 +1,5 @@
-//! What an automatic update does about the VOLUMEs whose data an app doesn't keep. An update has no plan that could warn.
+//! Checks an automatic update for data loss in the image's `VOLUME` paths that the app doesn't persist. Unlike an
+//! apply, an update has no plan that could warn about it.
 
 use domain_fleet::facts::Facts;
 use domain_spec::app::AppSpec;

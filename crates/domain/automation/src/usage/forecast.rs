@@ -13,7 +13,7 @@ use super::{Fill, Usage, size};
 
 /// Snapshots and restores need room, and ZFS gets slow in a fuller pool.
 pub const MAX_USED_PERCENT: u64 = 85;
-/// Further kills within this time cause no new message.
+/// How long an out-of-memory kill is reported. Further kills within this time cause no new message.
 const KILL_MEMORY: Duration = Duration::from_secs(24 * 60 * 60);
 
 pub(super) const FREE_SPACE: &str = "Delete the rescue volumes and unused volumes that `homelabctl status` lists, move an app to another member, or enlarge the pool.";
@@ -56,7 +56,7 @@ fn nearly_full(what: String, fill: Fill, help: &str) -> Option<Finding> {
     })
 }
 
-/// Returns a note if a lack of memory has recently ended the app.
+/// Returns a note if the app was recently killed for lack of memory.
 pub(crate) fn killed(app: &str, rollout_record: &RolloutRecord, now: Moment) -> Option<Finding> {
     let crash = rollout_record.crashes.last.as_ref()?;
     let is_current =

@@ -1,11 +1,11 @@
-//! Reads a container's table of mounts. It shows facts about the pools that Incus doesn't report.
+//! Parses a container's mount table, which shows facts about the storage pools that Incus doesn't report.
 
 pub const TABLE: &str = "/proc/1/mountinfo";
 
 /// The file systems of pools.
 const POOL_TYPES: [&str; 4] = ["btrfs", "ext4", "xfs", "zfs"];
 
-/// The options that the kernel gives a file system after an error of its disk.
+/// The mount options that the kernel sets on a file system after a disk error.
 const FAILED_OPTIONS: [&str; 3] = ["ro", "emergency_ro", "shutdown"];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

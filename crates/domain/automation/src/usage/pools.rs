@@ -10,22 +10,23 @@ use super::forecast::FREE_SPACE;
 pub enum PoolFailure {
     Unavailable,
     ReadOnly,
-    /// The error of the question for the pool's space.
+    /// The request for the pool's usage failed with this error.
     Unreadable(String),
     Full,
 }
 
-/// With less, a database can't begin its next log file.
+/// A pool with less free space counts as full, because a database can't create its next log file.
 const MIN_AVAILABLE_BYTES: u64 = 16 << 20;
 
-/// Whether a pool may have no room left. btrfs does so at about 85 %, because Incus counts its reserves as free.
+/// Whether a pool may be full. btrfs runs out of space at a reported usage of about 85 %, because Incus counts its
+/// reserves as free.
 pub fn may_be_full(pool: Fill) -> bool {
     pool.percent() >= 75
 }
 
 /// Whether nothing can be written to a pool. `mounted` is its file system, as a workload sees it.
 pub fn is_full(pool: Fill, mounted: Option<Fill>) -> bool {
-    // A much smaller file system shows the quota of a volume.
+    // If the file system is much smaller than the pool, its size is the quota of a volume. Ignore it.
     let mounted = mounted.filter(|one| one.total > pool.total / 2);
     let mut views = [pool].into_iter().chain(mounted);
     views.any(|one| one.total > 0 && one.total.saturating_sub(one.used) < MIN_AVAILABLE_BYTES)

@@ -67,7 +67,7 @@ pub(crate) fn read(declared: &Declared, issues: &mut Vec<Issue>) -> Option<Conta
         Some((
             name,
             Mount {
-                // The schema of a device has no shares.
+                // The schema of a device app allows no shares, so the source is always a folder.
                 source: mount.source.folder()?.to_owned(),
                 path: mount.path,
                 read_only: mount.read_only,

@@ -1,4 +1,5 @@
-//! Deletes the revisions before a tombstone, and expired tombstones.
+//! Deletes the revisions before a tombstone, and expired tombstones. A tombstone is the last revision of a deleted
+//! entry.
 
 use std::collections::BTreeMap;
 
@@ -81,7 +82,7 @@ pub async fn sweep(
     sweep_all(cluster, &fleet.stacks, own, now).await
 }
 
-/// Returns the end marks of the moves of units whose tombstones have expired.
+/// Returns the end markers that moves have left for units whose tombstones have expired.
 fn unused_end_marks(fleet: &Fleet) -> Vec<RevisionName> {
     let is_gone = |unit: Unit| {
         fleet.revision_of(&unit) == 0

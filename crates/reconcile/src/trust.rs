@@ -1,4 +1,5 @@
-//! Applies and destroys a `homelab_trust`. `domain_machines::trust` makes the decisions.
+//! Applies and destroys a `homelab_trust`, which declares the certificates that the cluster trusts.
+//! `domain_machines::trust` makes the decisions.
 
 pub(crate) mod fallback;
 mod proof;
@@ -32,7 +33,7 @@ pub struct Wanted {
     pub break_glass: Option<Identity>,
 }
 
-/// Returns the record, if the fleet has one, and who the cluster trusts.
+/// Returns the trust record, if the fleet has one, and the certificates that the cluster actually trusts.
 pub async fn read(cluster: &Cluster) -> Result<(Option<TrustRecord>, ObservedTrust), Error> {
     cluster.server().await?;
     let list = || async { Ok(cluster.client.send(certificate_store::list()).await?) };
@@ -107,7 +108,8 @@ pub async fn destroy(cluster: &Cluster, owner: &str) -> Result<Vec<Issue>, Error
         return Ok(Vec::new());
     };
     let record = stored.declaring(&Certificates::new());
-    // Without a break-glass certificate in it, IncusOS might refuse the list of its fallback listener as empty.
+    // Leave the fallback listeners alone. Without a break-glass certificate their list could become empty, which
+    // IncusOS might reject.
     let seen = ObservedTrust {
         fallback: BTreeMap::new(),
         ..seen

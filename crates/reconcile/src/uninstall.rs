@@ -18,7 +18,7 @@ use crate::service::bridge;
 use crate::volume::copies;
 use crate::{observe, store};
 
-/// Fails while the fleet has an app or a stack.
+/// Returns the leftovers. Fails while the fleet still has an app or a stack.
 pub async fn find(cluster: &Cluster) -> Result<Leftovers, Error> {
     let client = &cluster.client;
     cluster.server().await?;
@@ -64,7 +64,7 @@ pub async fn find(cluster: &Cluster) -> Result<Leftovers, Error> {
         found
             .profiles
             .extend(ours.map(|one| (project.name.clone(), one.name)));
-        // A project that also held the workloads may have objects of the user.
+        // Keep a fleet project that also held the workloads, because it may contain the user's own objects.
         if project.description == DESCRIPTION && project.name != cluster.project {
             found.project = Some(project.name);
         }
@@ -72,7 +72,8 @@ pub async fn find(cluster: &Cluster) -> Result<Leftovers, Error> {
     Ok(found)
 }
 
-/// Returns the images of the agent and those that we have pulled. Projects can share images, so a used one stays.
+/// Returns the agent's images and those that we have pulled. Skips images that are in use, because projects can share
+/// images.
 async fn images(cluster: &Cluster, staying: &[Instance]) -> Result<Vec<String>, Error> {
     let all = cluster.client.send(image::list(&cluster.project)).await?;
     let agents = all.iter().filter(|one| {
@@ -96,7 +97,7 @@ async fn images(cluster: &Cluster, staying: &[Instance]) -> Result<Vec<String>, 
         .collect())
 }
 
-/// Deletes all of `leftovers`, also its data. After an error, a new [`find`] returns the rest.
+/// Deletes everything in `leftovers`, including its data. After an error, a new [`find`] returns the rest.
 pub async fn delete(context: &Context, leftovers: &Leftovers) -> Result<(), Error> {
     let (fence, project) = (Fence::new(context), &context.cluster.project);
     for name in &leftovers.instances {

@@ -1,4 +1,5 @@
-//! Executes the lookups and the steps of automatic updates. `domain_automation::update` makes the decisions.
+//! Executes automatic image updates: resolves images to their current digests, and runs the update steps.
+//! `domain_automation::update` makes the decisions.
 
 use domain_automation::update::{Step, check_volumes, describe_finished, short_digest};
 use domain_fleet::store::history::EventKind;
@@ -19,7 +20,8 @@ use crate::protection::upgrade;
 use crate::store::{history, note};
 use crate::{clock, image, preflight, snapshot, store};
 
-/// Looks the images up, one after the other, and stores the results. Skips the servers that are paused.
+/// Resolves the digest of each image, one at a time, and stores the results. Skips image servers whose lookups are
+/// paused.
 pub(crate) async fn look_up(context: &Context, lookups: &[Lookup]) -> Result<(), Error> {
     let cluster = &context.cluster;
     if let Some(agent) = context.agent().filter(|_| {
@@ -67,7 +69,7 @@ fn classify(error: &Error) -> LookupFailure {
     }
 }
 
-/// One step of one app.
+/// The inputs for one update step of one app.
 struct Update<'a> {
     context: &'a Context,
     fleet: &'a Fleet,
@@ -76,7 +78,7 @@ struct Update<'a> {
     stored: UpdateRecord,
 }
 
-/// Takes a step that was decided for `record`. Does nothing if the app has a newer revision by now.
+/// Executes a step that was decided for `record`. Does nothing if the app has a newer revision by now.
 pub(crate) async fn run(context: &Context, record: &AppRecord, step: Step) -> Result<(), Error> {
     let fleet = &store::read_fleet(&context.cluster).await?;
     let is_current = |spec: &&AppSpec| {
@@ -178,7 +180,7 @@ impl Update<'_> {
         let is_news = self.stored.reject(digest, error, retry, clock::now());
         self.store().await?;
         if is_news {
-            // The advice comes first, because a notification leaves out the app's output and all after it.
+            // Put the advice first, because a notification cuts off the app's output and everything after it.
             let way_back = failed_upgrade::way_back(self.spec, self.fleet).filter(|_| is_final);
             let error = &way_back.map_or(error.to_owned(), |advice| {
                 format!("{advice} The cause: {error}")
@@ -221,7 +223,7 @@ async fn store(context: &Context, app: &str, record: &UpdateRecord) -> Result<()
     retry_transient(|| note::write(&context.cluster, app, record)).await
 }
 
-/// Lets the agent try the images again whose updates have failed. Returns whether there were any.
+/// Lets the agent retry the images whose updates have failed. Returns whether there were any.
 pub async fn allow_rejected(context: &Context, app: &str) -> Result<bool, Error> {
     let fleet = store::read_fleet(&context.cluster).await?;
     let Some(record) = fleet

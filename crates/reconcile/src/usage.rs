@@ -1,4 +1,5 @@
-//! Reads the use of resources. A read that fails or takes long only leaves its figures out.
+//! Reads the resource usage of members, workloads and volumes. If a read fails or times out, only its figures are
+//! missing.
 
 mod btrfs;
 mod pools;
@@ -27,7 +28,7 @@ use crate::volume::used_bytes;
 const TIMEOUT: Duration = Duration::from_secs(10);
 const CONCURRENT_READS: usize = 8;
 
-/// Knows which members to ask, and for which workloads.
+/// Reads usage figures. Holds the members to query and the workloads to report on.
 #[derive(Clone)]
 pub struct Meter {
     cluster: Cluster,
@@ -35,9 +36,9 @@ pub struct Meter {
     is_clustered: bool,
     /// The app and the start time of each running workload.
     workloads: BTreeMap<String, (String, Moment)>,
-    /// The workloads on each machine, also the stopped ones.
+    /// The workloads on each machine, including stopped ones.
     placed: BTreeMap<String, Vec<String>>,
-    /// The apps whose volumes count, if not all.
+    /// The apps whose volumes are measured. `None` means all.
     only: Option<Vec<String>>,
 }
 

@@ -1,4 +1,5 @@
-//! Notes: records that have no number. They are changed in place, and the last write wins.
+//! Reads and writes notes: records in the fleet project that have no revision number. They are changed in place, and
+//! the last write wins.
 
 use domain_fleet::data::backup::{BackupSecrets, SecretsVersion};
 use domain_fleet::store::record::{Keys, Record, decode, encode};

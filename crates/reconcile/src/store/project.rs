@@ -25,10 +25,11 @@ pub(crate) async fn create(cluster: &Cluster) -> Result<(), Error> {
     }
 }
 
-/// Warns about each of our two projects that gives root to the client's restricted certificate.
+/// Returns a warning for each of our two projects through which the client's restricted certificate could gain root.
 pub async fn check_certificate(cluster: &Cluster) -> Result<Vec<Issue>, Error> {
     let server = cluster.server().await?;
-    // A server that speaks TLS has an address in its config, but Incus shows the config only to administrators.
+    // An empty config over TLS means that the certificate is restricted: such a server always has an address in its
+    // config, but Incus shows the config only to administrators.
     if server.auth_user_method != "tls" || !server.config.is_empty() {
         return Ok(Vec::new());
     }

@@ -1,6 +1,7 @@
-//! The numbered records of a long operation, such as a move. A process claims the next number before each phase, so only
-//! one process works on an operation. Its last record is an end mark, and the next operation counts on from it. So no
-//! number is used twice, and a process that has missed another one's record can't write a higher one.
+//! Writes the numbered records of a long operation, such as a move. A process claims the next number before each phase,
+//! so only one process works on an operation. The last record is an end marker, and the next operation continues the
+//! numbering from it. So no number is used twice, and a process that has missed another one's record can't write a
+//! higher one.
 
 use std::collections::BTreeSet;
 
@@ -28,7 +29,8 @@ pub(crate) fn latest(fleet: &Fleet, kind: Kind, name: &str) -> RevisionName {
 /// Writes the record after `latest`, and updates `latest`.
 ///
 /// # Errors
-/// `StoreError::OperationTaken`, or for data `Overtaken`, if another process has written that record or a later one.
+/// `StoreError::OperationTaken` (`Overtaken` for a data record) if another process has written that record or a later
+/// one.
 pub(crate) async fn write(
     context: &Context,
     latest: &mut RevisionName,
@@ -50,12 +52,12 @@ async fn claim_next(
     Fence::new(context).check_role().await?;
     let names = retry_transient(|| claim_revision(&context.cluster, &next, keys.clone())).await?;
     *latest = next;
-    // The next write or the end of the operation deletes what is left.
+    // Ignore an error, because the next write or the end of the operation deletes any leftover.
     let _ = prune(&context.cluster, &names, latest).await;
     Ok(())
 }
 
-/// Replaces the records of an operation with its end mark, unless another process has continued it.
+/// Replaces the records of an operation with its end marker, unless another process has taken it over.
 pub(crate) async fn end(context: &Context, latest: &RevisionName) -> Result<(), Error> {
     let mark = Keys::from([(END_MARK.to_owned(), "true".to_owned())]);
     match claim_next(context, &mut latest.clone(), mark).await {

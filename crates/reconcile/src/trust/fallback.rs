@@ -18,7 +18,7 @@ use crate::observe::Listing;
 const SECTION: &str = "fallback-listener";
 const FIELD: &str = "trusted_client_certificates";
 
-/// A request to a member that is off hangs until Incus lists the member as offline.
+/// The timeout for a request to a member. If the member is off, the request would hang until Incus lists it as offline.
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Returns the trusted fingerprints of each member. Leaves out members that don't answer or don't run IncusOS.
@@ -63,7 +63,8 @@ pub(super) async fn set(
     Ok(cluster.client.send(aim(request, listing, member)).await?)
 }
 
-/// Adds the client's certificate to an empty list. IncusOS copies the seed's certificates only for the monthly Incus.
+/// Adds the client's certificate to the member's list, if that is empty. IncusOS copies the seed's certificates only if
+/// it runs the monthly release of Incus.
 pub(crate) async fn trust_client(cluster: &Cluster, member: &str) -> Result<(), Error> {
     let (client, listing) = (&cluster.client, &Listing::default());
     let Some(own) = client.identity().map(|own| own.fingerprint().to_string()) else {

@@ -1,5 +1,5 @@
-//! Shows that a key works on every member. Each member checks certificates against a cache of its own, so a request
-//! that another member forwards would prove nothing.
+//! Verifies that a client key works on every member, by connecting to each one directly. Each member checks
+//! certificates against its own cache, so a request that another member forwards would prove nothing.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -13,7 +13,8 @@ use crate::observe::Listing;
 
 const TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Fails unless each member accepts a connection with `identity`, or without one with the provider's own certificate.
+/// Fails unless each member accepts a connection with `identity`. If that is `None`, uses the provider's own
+/// certificate.
 pub(super) async fn on_every_member(
     cluster: &Cluster,
     listing: &Listing,
@@ -24,7 +25,7 @@ pub(super) async fn on_every_member(
         || cluster.client.clone(),
         |identity| cluster.client.with_identity(identity.clone()),
     );
-    // A tunnel reaches the members only at the provider's endpoints.
+    // Also try the provider's endpoints, because a tunnel reaches the members only there.
     let alone = own.environment.addresses.iter();
     let alone = alone.filter(|_| listing.standalone.is_some());
     let urls = alone.map(|address| format!("https://{address}"));
@@ -41,7 +42,7 @@ pub(super) async fn on_every_member(
         let server = client.send(server::get()).await.ok()?;
         (server.auth == "trusted").then_some(server.environment.server_name)
     };
-    // Everyone is trusted on a Unix socket.
+    // Skip Unix sockets, because Incus trusts every client there.
     let https = endpoints.filter(|one| matches!(one, Endpoint::Https { .. }));
     let answers = join_all(Vec::from_iter(https).into_iter().map(ask)).await;
     let accepting = BTreeSet::from_iter(answers.into_iter().flatten());

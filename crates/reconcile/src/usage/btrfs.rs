@@ -19,7 +19,8 @@ impl Meter {
         let table = self.read_file(workload, mounts::TABLE).await?;
         let (device, id) = mounts::parse(&table)
             .find_map(|one| Some((one.device(), one.subvolume_of(&volume.name)?)))?;
-        // `/sys` has another name for an encrypted disk. So the limit selects the file system, and the disk breaks a tie.
+        // Find the file system by its quota limit, and use the disk name only to break a tie, because `/sys` shows an
+        // encrypted disk under another name.
         let mut candidates = Vec::new();
         for uuid in self.list(workload, FILE_SYSTEMS).await? {
             let folder = format!("{FILE_SYSTEMS}/{uuid}");

@@ -1,4 +1,5 @@
-//! Finds the pools that have failed or are full. Incus notices that only when it mounts a pool, so this also asks the workloads.
+//! Finds the storage pools that have failed or are full. Incus notices that only when it mounts a pool, so this also
+//! reads the mounts inside the workloads.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -51,7 +52,7 @@ impl Meter {
         }
         for (pool, mount) in pools {
             match self.failure_in_incus(&pool, machine, mount).await {
-                // A file system that has become read-only needs more than room.
+                // Keep `ReadOnly`, because freeing space won't fix a file system that has become read-only.
                 Some(PoolFailure::Full) if failed.contains_key(&pool) => {}
                 failure => failed.extend(failure.map(|failure| (pool, failure))),
             }
@@ -62,7 +63,8 @@ impl Meter {
             .collect()
     }
 
-    /// Returns one workload for the root disks, and one for each pool with volumes. A running workload shows more.
+    /// Picks the workloads to inspect: one for the root disks, and one for each pool with volumes. Prefers running
+    /// workloads, whose mounts can be read.
     fn samples(&self, machine: &str, volumes: &[StoredVolume]) -> BTreeSet<&str> {
         let mut here = Vec::from_iter(&self.placed[machine]);
         here.sort_by_key(|name| !self.workloads.contains_key(*name));
@@ -79,7 +81,8 @@ impl Meter {
             .collect()
     }
 
-    /// Returns what a workload can't write of the file system at `path`.
+    /// Returns the usage of the file system at `path` in a workload. Space that the workload can't write to counts as
+    /// used.
     async fn mounted_fill(&self, workload: &str, path: &str) -> Option<Fill> {
         let request = file::sftp(&self.cluster.project, workload);
         let stream = self.cluster.client.open_stream(request).await.ok()?;
@@ -91,7 +94,8 @@ impl Meter {
         })
     }
 
-    /// `mount` is a running container, and a path at which it has a disk of the pool.
+    /// Returns the pool's failure, if Incus shows one. `mount` is a running container, and a path at which it mounts a
+    /// disk of the pool.
     async fn failure_in_incus(
         &self,
         pool: &str,
@@ -100,7 +104,7 @@ impl Meter {
     ) -> Option<PoolFailure> {
         let request = self.aim(storage::copy::pool_space(pool), machine);
         let space = timeout(TIMEOUT, self.cluster.client.send(request)).await;
-        // This answer also shows that the member is not the cause of an error above.
+        // A response here also shows that the member is reachable, so an error above comes from the pool.
         if self.ask(storage::pool(pool), machine).await?.status == "Unavailable" {
             return Some(PoolFailure::Unavailable);
         }

@@ -19,8 +19,8 @@ use crate::volume::{Location, configure, root_disk};
 
 pub(crate) use snapshot::{delete_snapshot, snapshots, take_snapshot};
 
-/// On a `dir` pool, a refresh reads the live volume with rsync. It fails if the app deletes a file meanwhile.
-/// On ZFS, it fails if a backup or an upgrade takes a snapshot meanwhile.
+/// How many times a refresh is tried. On a `dir` pool, it reads the live volume with rsync, and fails if the app
+/// deletes a file meanwhile. On ZFS, it fails if a backup or an upgrade takes a snapshot meanwhile.
 const REFRESH_ATTEMPTS: u32 = 5;
 
 pub(crate) fn location(volume: &StoredVolume) -> Location<'_> {
@@ -160,7 +160,7 @@ pub(crate) async fn clone_to(
     }
     let mut name = holder.name.clone();
     if let Some(snapshot) = snapshot {
-        // The files have the owners of that time.
+        // Use the snapshot's id map, because its files have the owners from the time when it was taken.
         let then = client
             .send(on(
                 copy::get_snapshot(project, &holder.pool, &holder.name, snapshot),
@@ -184,7 +184,8 @@ pub(crate) async fn clone_to(
     fence.finish(on(request, &new.member)).await.map(drop)
 }
 
-/// Gives a copy room for the data of `live`. A refresh keeps the config that the copy had at first.
+/// Resizes a copy, so that the data of `live` fits. A refresh doesn't do that, because it keeps the copy's original
+/// config.
 pub(crate) async fn resize_copy(
     fence: &Fence<'_>,
     copy: &StoredVolume,
@@ -226,7 +227,7 @@ pub(crate) async fn delete(fence: &Fence<'_>, volume: &StoredVolume) -> Result<(
     }
 }
 
-/// Like [`delete`], but refuses a volume that may hold data of its own.
+/// Like [`delete`], but refuses any volume that isn't temporary, because it may hold data that exists nowhere else.
 pub(crate) async fn delete_temporary(
     fence: &Fence<'_>,
     volume: &StoredVolume,
@@ -245,8 +246,9 @@ pub(crate) async fn delete_temporary(
     delete(fence, volume).await
 }
 
-/// Gives a volume another role. A request that arrives late must not change the next volume with this name, so the new keys
-/// depend on the ETag. Incus itself refuses to rename a volume that is in use.
+/// Gives a volume another role, by setting its keys and renaming it. The keys are sent with the ETag, so that a request
+/// that arrives late can't change a later volume with this name. Incus itself refuses to rename a volume that is in
+/// use.
 pub(crate) async fn rename(
     fence: &Fence<'_>,
     Rename { volume, keys, name }: &Rename,

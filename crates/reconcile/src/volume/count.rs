@@ -1,4 +1,5 @@
-//! Counts the data of a volume. In a `dir` pool without project quotas, Incus doesn't know its size.
+//! Measures the data in a volume by walking its files. In a `dir` pool without project quotas, Incus doesn't know its
+//! size.
 
 use std::collections::BTreeMap;
 
@@ -12,10 +13,10 @@ use super::{Location, sftp_location, used_bytes};
 use crate::cluster::Cluster;
 use crate::error::Error;
 
-/// What each file takes at least. This also limits the time of a count.
+/// The minimum size that is counted for a file. This also bounds how long a count takes.
 const BLOCK: u64 = 4096;
 
-/// Returns how many bytes a volume uses, or some number above `limit`.
+/// Returns how many bytes a volume uses. Stops counting once the total exceeds `limit`.
 pub(crate) async fn counted_bytes(
     cluster: &Cluster,
     at: Location<'_>,
@@ -45,8 +46,8 @@ pub(crate) async fn counted_bytes(
     Ok(bytes)
 }
 
-/// Returns the SFTP requests that reach the files, each with their folder. Without SFTP for volumes, those are only the
-/// files that a running container mounts.
+/// Returns the SFTP requests that reach the volume's files, each with the folder to start in. If Incus has no SFTP for
+/// the volume, only the files that a running container mounts can be reached.
 async fn ways_in(cluster: &Cluster, at: Location<'_>) -> Result<Vec<(Request<()>, String)>, Error> {
     let (client, project) = (&cluster.client, &cluster.project);
     let extensions = &cluster.server().await?.api_extensions;
@@ -61,7 +62,7 @@ async fn ways_in(cluster: &Cluster, at: Location<'_>) -> Result<Vec<(Request<()>
     let seen = client
         .send(at.aim(volume::get(project, at.pool, at.name)))
         .await?;
-    // A source may be a folder of the volume.
+    // Collect the mounts by `source`, which may be a subfolder of the volume.
     let mut mounts = BTreeMap::new();
     for name in seen.instances(project) {
         let instance = client.send(instance::get(project, name)).await?;

@@ -1,5 +1,5 @@
-//! Reaches a volume on another member where Incus doesn't relay the request to its target: for SFTP, and for the
-//! volume's usage. Incus does relay every request about an instance, so a workload with the volume can stand in.
+//! Reaches a volume on another member. Incus doesn't relay two kinds of volume request to the target member: SFTP and
+//! usage. It does relay every request about an instance, so these can go through a workload that mounts the volume.
 
 use domain_fleet::root_disk::carrier::is_root_disk;
 use domain_spec::app::device::is_true;
@@ -20,8 +20,8 @@ struct Disk {
     writable_path: Option<String>,
 }
 
-/// Returns the location with which an SFTP request reaches a volume. `None` if several members have a volume of that
-/// name, and this one is not on the endpoint's member.
+/// Returns the location to use in an SFTP request for a volume. `None` if several members have a volume of that name,
+/// and this one is not on the member that we are connected to.
 pub(crate) async fn sftp_location<'a>(
     cluster: &Cluster,
     at: Location<'a>,
@@ -88,7 +88,7 @@ pub(crate) async fn used_bytes(cluster: &Cluster, at: Location<'_>) -> Result<u6
     Ok(used.max(0).unsigned_abs())
 }
 
-/// Asks Incus each time, because the client may have switched to another endpoint.
+/// Whether the volume is on the member that we are connected to. Not cached, because the client may switch endpoints.
 async fn is_on_endpoint(cluster: &Cluster, at: Location<'_>) -> Result<bool, Error> {
     let Some(member) = at.member else {
         return Ok(true);

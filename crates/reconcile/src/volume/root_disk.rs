@@ -1,5 +1,6 @@
-//! Does to a kept root disk what `volume_copy` does to a custom volume. `domain_fleet::root_disk::carrier` explains how
-//! such a disk counts as a volume.
+//! Finds, copies, renames and deletes kept root disks, as `copies` does for custom volumes. A disk that no workload
+//! uses is held by a carrier, an instance that can't boot. `domain_fleet::root_disk::carrier` explains how such a disk
+//! counts as a volume.
 
 pub(crate) mod archive;
 mod copy;
@@ -34,7 +35,7 @@ pub(crate) struct Disk {
     config: Config,
 }
 
-/// Looks a disk up. The answer gets stale, because each change of its role renames its instance.
+/// Finds a disk. The result can go stale, because each change of the disk's role renames its instance.
 pub(crate) async fn find(cluster: &Cluster, at: Location<'_>) -> Result<Option<Disk>, Error> {
     let is_there = |one: &Volume| {
         member_of(&one.location)

@@ -9,8 +9,8 @@ use crate::context::fence::Fence;
 use crate::error::{Error, ignore_not_found};
 use crate::volume::{Location, root_disk};
 
-/// Returns the instance that has the volume as its root disk. For a missing disk, the caller's request about a custom
-/// volume then gets the usual 404.
+/// Returns the instance that has the volume as its root disk. `None` for a custom volume, and for a missing root disk:
+/// the caller then sends the request for a custom volume, and gets the usual 404.
 async fn instance_of(cluster: &Cluster, at: Location<'_>) -> Result<Option<String>, Error> {
     if !is_root_disk(at.name) {
         return Ok(None);

@@ -1,4 +1,4 @@
-//! Carries a root disk into restic's container and back, as the archive of `incus export`.
+//! Transfers a root disk into restic's container and back, as an `incus export` archive.
 
 use bytes::Bytes;
 use domain_fleet::data::backup::stored::backup_path;

@@ -1,4 +1,4 @@
-//! Copies a root disk into a carrier.
+//! Copies a root disk into a carrier, an Incus instance that can't boot and only holds the disk.
 
 use domain_fleet::root_disk::carrier::{self, INSTANCE, LIVE_NAME};
 use domain_fleet::volume_copy::{ORIGIN, Role, StoredVolume, VolumeCopy};
@@ -12,7 +12,7 @@ use crate::error::Error;
 use crate::volume::Location;
 use crate::volume::copies::location;
 
-/// Creates or refreshes the disk that `job.volumes[index]` has in `role`.
+/// Creates or refreshes the copy of the disk `job.volumes[index]` that has `role`.
 pub(crate) async fn copy(
     fence: &Fence<'_>,
     job: &VolumeCopy,
@@ -35,7 +35,7 @@ pub(crate) async fn copy(
     .await?;
     let new = job.new_volume(role, index, holder.config.clone());
     let post = post(cluster, &holder, snapshot, &new, from.refresh).await?;
-    // A refresh keeps the settings of the copy, but the disk may have grown.
+    // Update the devices first, because a refresh keeps the copy's settings, and the disk may have grown.
     if let Some(copy) = super::find(cluster, location(&new)).await? {
         machine::update(fence, &copy.instance, |machine| {
             machine.with_devices(&post.devices)

@@ -1,5 +1,5 @@
-//! Reads and writes the settings of an instance with a kept root disk. Each write depends on the ETag, so a late one
-//! changes nothing.
+//! Reads and writes the settings of an instance with a kept root disk. Each write is conditional on the ETag, so one
+//! that arrives late changes nothing.
 
 use domain_fleet::volume_config::Config;
 use domain_spec::app::Kind;
@@ -10,7 +10,8 @@ use crate::cluster::Cluster;
 use crate::context::fence::Fence;
 use crate::error::Error;
 
-/// Incus may still change the volatile keys of an instance that has just stopped.
+/// How many times a write is tried. It can conflict, because Incus may still change the volatile keys of an instance
+/// that has just stopped.
 const ATTEMPTS: usize = 5;
 
 pub(crate) async fn read(
@@ -61,7 +62,7 @@ pub(crate) async fn update(
             config: Some(new.config),
             devices: Some(new.devices),
             profiles: Some(new.profiles),
-            // Incus would delete the disk at the next stop.
+            // Incus would delete an ephemeral instance, and with it the disk, at the next stop.
             ephemeral: false,
             ..tagged.instance
         };

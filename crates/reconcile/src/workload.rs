@@ -31,7 +31,7 @@ pub(crate) async fn start(fence: &Fence<'_>, name: &str) -> Result<(), Error> {
     Ok(())
 }
 
-/// Stops a workload, by force after `grace`. Treats a workload that is down already as success.
+/// Stops a workload, by force after `grace`. Succeeds if the workload is already stopped.
 pub(crate) async fn stop(
     fence: &Fence<'_>,
     name: &str,
@@ -77,8 +77,8 @@ pub(crate) async fn delete(
     }
 }
 
-/// Kills and deletes a workload, and checks that it is gone. [`delete`] counts a request whose answer was lost as done, and
-/// only a rollout looks again by itself.
+/// Kills and deletes a workload, and checks that it is gone. [`delete`] treats a lost response as success, and only a
+/// rollout checks again on its next pass.
 pub(crate) async fn delete_and_verify(fence: &Fence<'_>, name: &str) -> Result<(), Error> {
     let mut retries = RetryBudget::default();
     loop {

@@ -15,8 +15,8 @@ use crate::volume::used_bytes;
 /// The volumes that are copied into each pool of a member.
 type Loads<'a> = BTreeMap<(&'a str, &'a str), Vec<&'a StoredVolume>>;
 
-/// Returns the space on `member` in each pool of `volumes`. Without `is_full_copy`, reads the size of the data only
-/// where a snapshot copies it.
+/// Returns the space on `member` in each pool of `volumes`. Unless `is_full_copy` is set, reads the size of the data
+/// only in pools without copy-on-write, where a snapshot is a full copy.
 pub(crate) async fn of_copies(
     cluster: &Cluster,
     site: &Site,

@@ -13,7 +13,7 @@ use crate::error::Error;
 const PARALLEL_FILES: usize = 16;
 const BUFFER_BYTES: usize = 256 << 10;
 
-/// A request also waits for the data of the other files.
+/// The timeout for one SFTP request. It is long, because a request also queues behind the data of the other files.
 const TIMEOUT_SECONDS: u64 = 600;
 
 pub(crate) struct Tree(SftpSession);
@@ -68,7 +68,8 @@ impl Tree {
         path: String,
         attributes: FileAttributes,
     ) -> io::Result<()> {
-        // A write would follow a link. If the path stays, the next request fails or overwrites it.
+        // Remove the path first, because a write would follow a symlink. If that fails, the next request fails or
+        // overwrites it.
         let _ = to.0.remove_file(&path).await;
         if attributes.file_type().is_symlink() {
             // Like OpenSSH, the server of Incus expects the two paths in the reverse of the standard's order.

@@ -1,4 +1,5 @@
-//! Stops workloads whose init would kill them one second into a stop. `domain_spec::app::oci::init` explains the guard.
+//! Gracefully stops workloads that lack the guard, a seccomp rule that keeps LXC's init from killing their processes
+//! one second into a stop. `domain_spec::app::oci::init` explains the guard.
 
 use core::time::Duration;
 
@@ -55,7 +56,7 @@ pub(super) async fn terminate(
     };
     fence.check_now().await?;
     match retry_frozen(fence, || exec_recorded(client, project, name, &command)).await {
-        // The code may be that of a kill, because the command ends with the container.
+        // Accept any other exit code, because the command may be killed when the container exits.
         Ok(outcome) if !NO_PROGRAM.contains(&outcome.return_code) => {}
         Err(error) if error.is_transient() || error.is_unanswered() || error.is_overtaken() => {
             return Err(error);
@@ -63,7 +64,7 @@ pub(super) async fn terminate(
         _ => return Ok(Termination::Impossible),
     }
     let deadline = Instant::now() + period;
-    // With `boot.autorestart`, Incus starts the workload again, and its init has another pid.
+    // Also compare the pid, because with `boot.autorestart` Incus starts the workload again with a new init.
     while state()
         .await?
         .is_some_and(|now| now.pid <= 0 || now.pid == before.pid)
@@ -76,7 +77,7 @@ pub(super) async fn terminate(
     Ok(Termination::Ended)
 }
 
-/// Restarts a workload with its whole grace period, and gives it the guard.
+/// Restarts a workload with its full grace period, and adds the guard for the new start.
 pub(crate) async fn restart(fence: &Fence<'_>, name: &str, grace: Grace) -> Result<(), Error> {
     let Cluster {
         client, project, ..
@@ -97,14 +98,14 @@ pub(crate) async fn restart(fence: &Fence<'_>, name: &str, grace: Grace) -> Resu
     }
     retry_transient(|| workload::stop(fence, name, grace)).await?;
     match retry_transient(|| workload::start(fence, name)).await {
-        // The agent has started it first.
+        // The agent has already started the workload.
         Err(_) if client.send(instance::state(project, name)).await?.pid > 0 => Ok(()),
         started => started,
     }
 }
 
-/// Restarts the workloads on a member that lack the guard, before Incus stops them for a reboot or an evacuation.
-/// They can't stay stopped, because Incus starts only those again that it has stopped itself.
+/// Restarts the workloads on a member that lack the guard, before Incus stops them for a reboot or an evacuation. They
+/// can't be left stopped, because Incus restarts only the instances that it stopped itself.
 pub(crate) async fn restart_all(fence: &Fence<'_>, member: &str) -> Result<(), Error> {
     let snapshot = snapshot::read_basic(fence.cluster()).await?;
     for (app, record) in &snapshot.fleet.apps {

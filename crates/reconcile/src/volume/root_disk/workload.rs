@@ -1,4 +1,5 @@
-//! Creates and deletes a workload around its kept root disk, as other workloads attach and detach their volumes.
+//! Attaches a kept root disk to a workload, and detaches it. Incus has no root disk without an instance, so this turns
+//! the disk's carrier (an instance that can't boot) into the workload, and back.
 
 use domain_fleet::root_disk::carrier::{self, INSTANCE, LIVE_NAME};
 use domain_fleet::root_disk::kept::KEPT;
@@ -88,7 +89,7 @@ pub(crate) async fn attach(
             at.name, disk.kind
         )));
     }
-    // The copy in a restore test is no volume any more, and goes with its instance.
+    // Skip this for the copy in a restore test. It no longer counts as a volume, and is deleted with its instance.
     if wanted.config.contains_key(KEPT) {
         disk.configure(fence, &[(INSTANCE.to_owned(), name.to_owned())].into())
             .await?;
@@ -103,7 +104,7 @@ pub(crate) async fn attach(
         .await?;
     match machine::update(fence, name, |machine| machine.attached(wanted.clone())).await {
         Ok(()) => machine::patch(fence, name, Machine::identity_keys).await,
-        // A create with bad settings leaves no workload.
+        // Detach again, so that a create with bad settings leaves no workload behind.
         Err(error) => detach(fence, name).await.and(Err(error)),
     }
 }
@@ -144,7 +145,8 @@ pub(crate) async fn finish_detaches(fence: &Fence<'_>, app: &str) -> Result<(), 
     Ok(())
 }
 
-/// Removes the keys of a workload from a carrier. An interrupted [`detach`] leaves them, with the delete protection.
+/// Removes the workload's config keys from a carrier. An interrupted [`detach`] leaves them there, including the delete
+/// protection.
 pub(super) async fn finish_detach(fence: &Fence<'_>, carrier: &str) -> Result<(), Error> {
     machine::patch(fence, carrier, |_| {
         WORKLOAD_KEYS

@@ -1,4 +1,5 @@
-//! Finds the changes of secrets that an apply leaves out, because their version is unchanged.
+//! Warns about secrets that have changed in the configuration, but that an apply ignores because their version
+//! attribute is unchanged.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +12,8 @@ use domain_spec::value::issue::{Issue, Step};
 use crate::store::Fleet;
 use crate::unit::Unit;
 
-/// Returns a warning for `secrets_wo` and one for `node_secrets_wo`. They have names, and never a value.
+/// Returns a warning for `secrets_wo` and one for `node_secrets_wo`. The warnings name the secrets, but never show a
+/// value.
 pub fn unapplied(declared: &Declared, given: &Secrets, stored: PreviousRevision<'_>) -> Vec<Issue> {
     let (spec, Some(secrets)) = (stored.spec, stored.secrets) else {
         return Vec::new();

@@ -46,7 +46,7 @@ impl Unit {
         }
     }
 
-    /// Returns the unit's apps in the order of their creation, which has respected the dependencies between them.
+    /// Returns the unit's apps in the order of their creation, which respects the dependencies between them.
     pub fn apps(&self, fleet: &Fleet) -> Vec<String> {
         let mut apps: Vec<(&str, &AppRecord)> = match self {
             Self::App(name) => {
@@ -56,7 +56,7 @@ impl Unit {
         };
         apps.retain(|(_, record)| record.progress() != Progress::Gone);
         let created = |record: &AppRecord| record.entry.as_ref().and_then(|entry| entry.created);
-        // An app comes after the one whose network it uses, even if that is younger.
+        // An app comes after the one whose network it uses, even if that one was created later.
         apps.sort_by_key(|(_, record)| {
             let owner = record.network_of().and_then(|app| fleet.apps.get(app));
             (

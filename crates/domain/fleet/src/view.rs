@@ -12,7 +12,7 @@ use crate::observation::{Member, MemberStatus, Observation, Status};
 use crate::store::Fleet;
 use agents::Agents;
 
-/// The longest time between two passes.
+/// The longest time between two passes of the agent.
 pub const RESYNC_INTERVAL: Duration = Duration::from_secs(30);
 
 /// A snapshot of all apps and members, from one read of the cluster.
@@ -24,7 +24,7 @@ pub struct FleetView<'a> {
     pub apps: BTreeMap<&'a str, Observation>,
     /// The containers of each job in the project of the workloads, also of a destroyed one.
     pub jobs: BTreeMap<&'a str, Observation>,
-    /// The instances whose config keys name an app that has no entry in the fleet project.
+    /// The orphaned instances: their config keys name an app that has no entry in the fleet project.
     pub strays: Vec<&'a str>,
     /// The members; none where Incus is not clustered.
     pub members: &'a [Member],
@@ -53,7 +53,7 @@ impl FleetView<'_> {
         })
     }
 
-    /// Whether the agent's `maintenance` is open; `None` without a window.
+    /// Whether the agent's `maintenance` window is open; `None` if none is declared.
     pub fn is_in_maintenance(&self) -> Option<bool> {
         let window = self.fleet.agent_settings()?.maintenance.as_ref()?;
         Some((self.in_zone)(self.now, &window.timezone).is_some_and(|time| window.is_open(time)))

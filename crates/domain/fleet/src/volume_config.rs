@@ -1,4 +1,4 @@
-//! The config of the volumes that a declaration asks for.
+//! Builds the Incus config of the volumes that apps and stacks declare.
 
 use std::collections::BTreeMap;
 
@@ -28,7 +28,8 @@ pub fn of_app(
     declared: &Volume,
     project: &str,
 ) -> Config {
-    // As under Docker, if the image lacks the folder. With the default of Incus, only the owner could list it.
+    // Use the mode that Docker uses if the image lacks the folder. With Incus's default mode, only the owner could list
+    // it.
     let mut config = initial_keys(declared.owner, spec.image.is_oci().then_some(Mode(0o755)));
     config.extend(spec.volume_keys(place, volume));
     config.insert(key::PROJECT.to_owned(), project.to_owned());
@@ -73,8 +74,8 @@ pub fn initial_keys(owner: Option<Owner>, mode: Option<Mode>) -> Config {
         .collect()
 }
 
-/// Returns the `size` of a volume that only holds a copy of one with the config `live`. It has no limit, because it must
-/// take all data and snapshots. A file system on a block device always has one.
+/// Returns the `size` for a copy of a volume with the config `live`. A copy has no limit, because it must hold all data
+/// and snapshots. The exception is a file system on a block device, which always has a size.
 pub fn size_of_copy(live: &Config) -> &str {
     live.get(SIZE)
         .filter(|_| live.contains_key("block.filesystem"))

@@ -1,9 +1,11 @@
-//! A copy of local volumes to another member, made in rounds while the volumes are in use.
+//! Describes a copy of local volumes to another member, made in rounds while the volumes are in use.
 //!
 //! Each round takes a snapshot of every volume, and refreshes the copies. No workload ever runs on a copy, because a
-//! refresh that hangs can resume later and overwrite it. A workload gets a clone of a good snapshot instead.
+//! refresh that hangs can resume later and overwrite it. A workload gets a clone of a completely copied snapshot
+//! instead.
 //!
-//! Only a live volume has the name and the keys by which a rollout finds it. All others have [`ROLE`] and [`DATA_OF`].
+//! The *live* volume is the one that the app uses. Only it has the name and the keys by which a rollout finds it. All
+//! others have [`ROLE`] and [`DATA_OF`].
 
 use domain_spec::app::{KEY_PREFIX, key};
 use domain_spec::service::stable_hash;
@@ -22,9 +24,11 @@ pub const DATA_OF: &str = "user.homelab-ops.data-of";
 /// The config key with the name of the live volume that a volume was made from.
 pub const ORIGIN: &str = "user.homelab-ops.origin";
 
-/// The config key that counts a live volume's restores and failovers. Of two volumes with one name, the higher wins.
+/// The config key that counts a live volume's restores and failovers. If two volumes have the same name, the one with
+/// the higher count is live.
 pub const COUNTER: &str = "user.homelab-ops.counter";
-/// The config key with the path at which its app mounts a volume. It shows which volume has replaced a renamed one.
+/// The config key with the path at which the app mounts a volume. If a volume is renamed in the declaration, the path
+/// identifies its successor.
 pub const MOUNT_PATH: &str = "user.homelab-ops.path";
 /// The config key with an id of the data. A volume that is created again gets another id.
 pub const DATA_ID: &str = "user.homelab-ops.data-id";
@@ -32,10 +36,11 @@ pub const DATA_ID: &str = "user.homelab-ops.data-id";
 pub const RESTORED_FROM: &str = "user.homelab-ops.restored-from";
 /// The config key with the id of that restore or failover.
 pub const RESTORE_ID: &str = "user.homelab-ops.restore-id";
-/// The config key with the id of the copy that has made a volume live. It gives the volume another ETag than its predecessor.
-/// It must not have our usual prefix: a move back is refused if a key with that prefix has changed.
+/// The config key with the id of the copy that has made a volume live. It ensures that the volume's ETag differs from
+/// its predecessor's. It must not have our usual prefix, because a move back is refused if a key with that prefix has
+/// changed.
 pub const ACTIVATED_BY: &str = "user.homelab.activated-by";
-/// The beginning of the names of a move's snapshots.
+/// The prefix of the names of a move's snapshots.
 const SNAPSHOT_PREFIX: &str = "homelab-copy-";
 
 /// A custom volume as Incus lists it, or a kept root disk.
@@ -111,7 +116,7 @@ pub fn counter(config: &Config) -> u64 {
 }
 
 impl Role {
-    /// Returns the id in the name of a volume with this role. The name tells it from a copy that a user has made.
+    /// Returns the id in the name of a volume with this role. Checking the name excludes a copy that a user has made.
     pub fn set_of(self, volume: &StoredVolume) -> Option<&str> {
         let rest = volume
             .name
@@ -147,7 +152,7 @@ impl Role {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VolumeCopy {
-    /// A part of all names that this copy uses. No other copy has it, so a late request can't harm another copy.
+    /// A unique id that is part of all names that this copy uses, so that a delayed request can't harm another copy.
     pub id: String,
     /// The value of [`DATA_OF`].
     pub owner: String,

@@ -1,7 +1,8 @@
-//! Tells from the name of a volume whether the work for one unit needs it.
+//! Decides from a volume's name alone whether the work for one unit (an app or a stack) needs to read that volume.
 //!
-//! Incus searches all instances and profiles for the users of each volume that it shows, so only names are cheap to list.
-//! A volume whose owner is unknown is always in the scope of a unit. It may be a leftover of that unit.
+//! Only names are cheap to list, because Incus searches all instances and profiles for the users of each volume that it
+//! returns in full. A volume whose owner is unknown is always in a unit's scope, because it may be a leftover of that
+//! unit.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -14,20 +15,22 @@ use crate::store::Fleet;
 use crate::unit::Unit;
 use crate::volume_copy::{Source, cache_name, is_retired, set_in_name};
 
-/// After this time without a heartbeat, no request of ours is on its way to a member any more.
+/// After a member has been without a heartbeat for this long, none of our requests to it is still in flight.
 const LONG_SILENCE: Duration = Duration::from_secs(120);
 
 #[derive(Debug, Clone, Default)]
 pub struct VolumeScope {
-    /// The beginnings of the names of the live volumes.
+    /// The name prefixes of the live volumes.
     prefixes: Vec<String>,
     /// The sets of copies, and the live volumes under other names, that the unit's own records refer to.
     own: BTreeSet<String>,
-    /// The sets of copies and the volumes of other units. `None` leaves all copies out.
+    /// The sets of copies and the volumes of other units. If `None`, the scope contains no copies.
     others: Option<BTreeSet<String>>,
-    /// A stack keeps the volumes of its destroyed apps, and only their config says so.
+    /// Whether the unit is a stack. A stack keeps the volumes of its destroyed apps, and only their config shows that
+    /// they belong to it.
     is_stack: bool,
-    /// Whether to select the retired volumes of all units. No record says whose they are.
+    /// Whether to select the retired volumes of all units. They can't be selected by unit, because no record lists
+    /// them.
     has_retired: bool,
 }
 
@@ -160,8 +163,8 @@ fn declared_names(fleet: &Fleet) -> Vec<String> {
 }
 
 impl Fleet {
-    /// Whether the volumes of an offline member stay as they are until it returns. `silence` is how long it has been
-    /// offline. A member that is only overloaded may still execute requests, but no failover leaves such a member.
+    /// Whether the volumes of an offline member can't change until it returns. `silence` is how long it has been
+    /// offline. A member that is only overloaded may still execute requests, but no unit fails over from such a member.
     pub fn has_volumes_at_rest(&self, member: &str, silence: Duration) -> bool {
         let mut moves = self.moves.values();
         let mut stale = self.data.values().flat_map(|(_, record)| &record.stale);

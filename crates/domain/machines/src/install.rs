@@ -1,4 +1,4 @@
-//! Everything before a machine runs: address plans, machines and IncusOS install seeds.
+//! Models what is needed before a machine first runs: address plans, machine declarations and IncusOS install seeds.
 
 pub mod conflicts;
 pub mod machine;

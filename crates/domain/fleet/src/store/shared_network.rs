@@ -1,4 +1,5 @@
-//! Finds the apps that use the network of another app. That app is their owner, and they are its clients.
+//! Finds the apps that use another app's network through `network_of`. They are called *clients*, and the other app is
+//! the network's *owner*.
 
 use domain_spec::app::AppSpec;
 

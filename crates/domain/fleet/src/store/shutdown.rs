@@ -1,8 +1,8 @@
-//! The shutdown of the whole site.
+//! Defines the record of `homelabctl shutdown`, which prepares the whole cluster to be powered off.
 //!
-//! Without a quorum, Incus can't read a workload's stop signal or its grace period. So the last member to shut down would
-//! kill its apps. `homelabctl shutdown` stops all workloads while the quorum lasts, and marks them as Incus marks those
-//! that it stops itself. The next boot is then the same as one after a power cut.
+//! Without a quorum, Incus can't read a workload's stop signal or its grace period, so the last member to shut down
+//! would kill its apps. `homelabctl shutdown` therefore stops all workloads while there is a quorum, and marks them as
+//! if Incus had stopped them itself. The next boot is then the same as one after a power cut.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,9 +19,10 @@ use crate::view::FleetView;
 pub struct ShutdownRecord {
     pub by: String,
     pub since: Moment,
-    /// The start time of each running agent, by machine. Another time shows a boot, whatever the clocks say.
+    /// The start time of each running agent, by machine. A changed start time proves a boot, even if the clocks are
+    /// wrong.
     pub agents: BTreeMap<String, String>,
-    /// The workloads to stop, each with the start time of the run that ends.
+    /// The workloads to stop, each with its start time before the shutdown.
     pub workloads: BTreeMap<String, String>,
     #[serde(flatten)]
     pub unknown: UnknownFields,
@@ -30,18 +31,19 @@ pub struct ShutdownRecord {
 impl Record for ShutdownRecord {
     const PROFILE: &'static str = "shutdown";
     const KEY: &'static str = "user.homelab-ops.shutdown";
-    /// The members may go down at any moment.
+    /// An unreadable record blocks everything, because the members may go down at any moment.
     const IF_UNREADABLE: IfUnreadable = IfUnreadable::BlockFleet;
     type Subject = ();
 }
 
 impl ShutdownRecord {
-    /// Whether other operations wait. Only an agent deletes the record after the boot, so without one nothing may wait.
+    /// Whether other operations must wait. They don't in a fleet without an agent, because nothing would delete the
+    /// record after the boot.
     pub fn suspends_operations(&self) -> bool {
         !self.agents.is_empty()
     }
 
-    /// Whether the agent ends the shutdown, because a member has booted.
+    /// Whether the agent should end the shutdown, because a member has booted.
     pub fn is_over(&self, view: &FleetView<'_>) -> bool {
         let has_booted = |(machine, start): (&String, &String)| {
             self.agents.get(machine).is_some_and(|then| then != start)
@@ -49,8 +51,8 @@ impl ShutdownRecord {
         !self.suspends_operations() || agent_starts(view).iter().any(has_booted)
     }
 
-    /// Returns the workloads that the shutdown has stopped, and that have not run since. An app follows those that it may
-    /// need. A workload that a rollout or a move has taken out of service is left out.
+    /// Returns the workloads that the shutdown has stopped, and that have not run since. Each app comes after those
+    /// that it may depend on. Omits workloads that a rollout or a move has taken out of service.
     pub fn stopped<'a>(&self, view: &'a FleetView<'_>) -> Vec<&'a Workload> {
         let mut stopped = Vec::new();
         for app in apps_by_unit(view).concat() {
@@ -78,7 +80,8 @@ impl ShutdownRecord {
     }
 }
 
-/// Returns the shutdown that keeps the apps off now. In a fleet without an agent, the record outlasts the boot.
+/// Returns the shutdown record, if it is keeping the apps off now. Its existence isn't enough: in a fleet without an
+/// agent, it remains after the boot.
 pub fn current<'a>(view: &FleetView<'a>) -> Option<&'a ShutdownRecord> {
     let record = view.fleet.shutdown.as_ref()?;
     let mut workloads = view

@@ -1,4 +1,4 @@
-//! Looks up a stack and its apps in the fleet's entries.
+//! Looks up a stack, a group of apps that run on one member, and its apps in the fleet's entries.
 
 use domain_spec::stack::StackSpec;
 
@@ -12,8 +12,8 @@ impl Fleet {
         entry.is_some_and(|entry| entry.spec.as_ref().is_some_and(|spec| spec.isolated))
     }
 
-    /// Whether a process may change the DNS records of a stack now. An agent leaves them to an apply that is at work
-    /// in the stack, because a change would disturb the DHCP of the workloads that the apply starts.
+    /// Whether a process may change the DNS records of a stack now. An agent must not while an apply is running in the
+    /// stack, because a change would disrupt DHCP for the workloads that the apply starts.
     pub fn may_change_dns(&self, stack: &str, is_agent: bool) -> bool {
         let mut apps = self.apps_of(stack);
         let has_apply = apps.any(|(_, record)| matches!(record.progress(), Progress::WithApply(_)));

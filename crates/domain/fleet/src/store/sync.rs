@@ -1,4 +1,5 @@
-//! The profile `sync.<name>`: the applied commit of a sync, and the reason why it has not applied a newer one.
+//! Defines the profile `sync.<name>`, the state of one `homelabctl sync`, which follows a git branch and applies its
+//! commits. It stores the applied commit, and why a newer one is not applied.
 
 pub mod report;
 
@@ -10,10 +11,12 @@ use serde::{Deserialize, Serialize};
 use crate::store::record::{IfUnreadable, Record, UnknownFields};
 use crate::store::rollout_record::truncate_error;
 
-/// A sync is silent after this many intervals without a heartbeat. It plans a pending commit at least this often.
+/// A sync counts as silent after this many intervals without a heartbeat. This also caps the backoff between two plans
+/// of a pending commit.
 const PATIENCE_IN_INTERVALS: u32 = 10;
 
-/// The shortest silence that is a problem. It covers a restart of the sync, and clocks that differ a little.
+/// The shortest time without a heartbeat that counts as a problem. It allows for a restart of the sync, and for some
+/// clock skew.
 const MIN_SILENCE: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -57,7 +60,7 @@ pub struct Pending {
     pub reason: String,
     /// When the sync first planned this commit.
     pub since: Moment,
-    /// When it last did.
+    /// When the sync last planned this commit.
     pub planned_at: Moment,
 }
 
@@ -65,7 +68,7 @@ pub struct Pending {
 #[serde(rename_all = "lowercase")]
 pub enum PendingState {
     Applying,
-    /// The plan needs a person.
+    /// The plan waits for a user to review it.
     Waiting,
     /// A step has failed before anything changed: the signature check, `tofu init`, the plan or the state lock.
     Blocked,
@@ -81,7 +84,8 @@ pub struct FetchFailure {
 }
 
 impl SyncRecord {
-    /// Takes the fields that come from the flags. A run with `--once` leaves the interval and the user of a running sync.
+    /// Copies the fields that come from the CLI flags. A run with `--once` keeps the interval and the user of a running
+    /// sync.
     #[must_use]
     pub fn with_settings(self, settings: &Self) -> Self {
         let is_guest = settings.interval_seconds.is_none() && self.interval_seconds.is_some();
@@ -105,8 +109,8 @@ impl SyncRecord {
 
     /// Whether the sync must plan `head`, the branch's newest commit.
     ///
-    /// It plans a pending commit again, because a person may have applied it or removed the obstacle. The pause
-    /// doubles each time, up to ten intervals.
+    /// The sync plans a pending commit again, because a user may have applied it or removed what blocked it. The
+    /// backoff doubles each time, up to ten intervals.
     pub fn needs_plan(&self, head: &str, now: Moment) -> bool {
         match &self.pending {
             None => !self.has_applied(head),
@@ -131,9 +135,9 @@ impl SyncRecord {
         });
     }
 
-    /// Records why `commit` is not applied, and returns the state that it has now.
+    /// Records why `commit` is not applied, and returns its resulting state.
     ///
-    /// A failed commit keeps that state and its reason. So it never becomes `Applying` again.
+    /// A failed commit stays `Failed` and keeps its reason, so it never becomes `Applying` again.
     pub fn record_pending(
         &mut self,
         commit: &str,
@@ -158,7 +162,8 @@ impl SyncRecord {
         self.pending.insert(pending).state
     }
 
-    /// Records that the fleet matches `commit`. Returns whether this is news to the user.
+    /// Records that the fleet matches `commit`. Returns whether to tell the user: the commit is new, or an apply has
+    /// changed the fleet.
     pub fn record_applied(&mut self, commit: &str, now: Moment) -> bool {
         let has_changed_fleet = self
             .pending

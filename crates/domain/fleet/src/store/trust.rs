@@ -35,7 +35,8 @@ pub type Certificates = BTreeMap<String, Managed>;
 #[serde(rename_all = "snake_case")]
 pub enum Purpose {
     BreakGlass,
-    /// Only machines that have not joined trust it. The record has it so that a later apply can revoke it.
+    /// Only machines that have not joined yet trust this certificate. It is recorded so that a later apply can revoke
+    /// it.
     Joiner,
     Client(String),
     Metrics(String),
@@ -52,7 +53,8 @@ impl Purpose {
         }
     }
 
-    /// Whether install seeds have such a certificate. A machine with an old seed can bring it back at any time.
+    /// Whether install seeds contain such a certificate. A machine installed from an old seed can reintroduce it at any
+    /// time.
     fn is_in_seeds(&self) -> bool {
         matches!(self, Purpose::BreakGlass | Purpose::Joiner)
     }
@@ -81,7 +83,7 @@ pub struct Managed {
 pub struct TrustRecord {
     /// The random id of the configuration that has the resource.
     pub owner: String,
-    /// Whether an apply has finished. Until then, any create takes the record over.
+    /// Whether an apply has finished. Until then, any create may take the record over.
     pub is_created: bool,
     pub declared: Certificates,
     /// The certificates of earlier declarations that may still be trusted somewhere.
@@ -93,13 +95,13 @@ pub struct TrustRecord {
 impl Record for TrustRecord {
     const PROFILE: &'static str = "trust";
     const KEY: &'static str = "user.homelab-ops.trust";
-    /// `homelab_trust` also refuses to change anything.
+    /// If the record is unreadable, `homelab_trust` also refuses to change anything.
     const IF_UNREADABLE: IfUnreadable = IfUnreadable::Report;
     type Subject = ();
 }
 
 impl TrustRecord {
-    /// Returns the record for a new declaration. What it no longer has is retired.
+    /// Returns the record for a new declaration. Certificates that are no longer declared move to `retired`.
     #[must_use]
     pub fn declaring(&self, declared: &Certificates) -> Self {
         let mut retired = self.retired.clone();

@@ -1,4 +1,5 @@
-//! The records that this release can't parse, because they are damaged or from a later release.
+//! Describes the records that this release can't parse, because they are damaged or from a later release, and which
+//! operations they block.
 
 use crate::report::Finding;
 use crate::store::Fleet;

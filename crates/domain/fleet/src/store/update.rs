@@ -50,7 +50,7 @@ pub struct Rejection {
     pub error: String,
     pub at: Moment,
     pub attempts: u32,
-    /// Set if the image itself has not failed, but for example its download.
+    /// When to retry. Set only if the image itself is not at fault, for example if its download has failed.
     pub retry_at: Option<Moment>,
 }
 
@@ -59,8 +59,8 @@ impl UpdateRecord {
         self.rejected.iter().find(|one| one.digest == digest)
     }
 
-    /// Records a failed update. With `retry`, the next attempt comes after that time, doubled for each earlier one.
-    /// Returns whether this is news to the user.
+    /// Records a failed update. `retry` is the delay before the next attempt, and is doubled for each earlier attempt.
+    /// Returns whether to tell the user: the failure is the image's first, or has become final.
     pub fn reject(
         &mut self,
         digest: &str,
@@ -80,7 +80,7 @@ impl UpdateRecord {
                     .min(MAX_RETRY_DELAY),
             )
         });
-        // Every pass of every agent reads this record, so only the last image keeps its error.
+        // Keep the record small, because every pass of every agent reads it: only the last image keeps its error.
         self.rejected.iter_mut().for_each(|one| one.error.clear());
         self.rejected.push(Rejection {
             digest: digest.to_owned(),
@@ -115,7 +115,7 @@ impl Fleet {
             .unwrap_or(DEFAULT_CHECK_INTERVAL)
     }
 
-    /// Whether the highest revision of `app` is an automatic update whose result is not on record yet.
+    /// Whether the highest revision of `app` is an automatic update whose result is not recorded yet.
     pub fn is_updating(&self, app: &str) -> bool {
         let pending = self
             .updates
@@ -134,7 +134,8 @@ impl Fleet {
             })
     }
 
-    /// Returns the profiles of the records that no app needs. Rejected images stay on record as long as their app.
+    /// Returns the profiles of the records that no app needs. Rejected images stay recorded for as long as their app
+    /// exists.
     pub fn expired_update_records(&self) -> impl Iterator<Item = String> {
         let gone = self
             .updates
@@ -180,8 +181,8 @@ impl AppRecord {
         })
     }
 
-    /// Returns the digest that an apply of `declared` keeps, if the agent updates the app. The digest in a saved plan may
-    /// be older, and the tag may point to an image that is too young or has failed.
+    /// Returns the digest that an apply of `declared` must keep, if the agent updates the app. Other sources won't do:
+    /// a saved plan may have an older digest, and the tag may point to an image that is too new or has failed.
     pub fn auto_digest(&self, declared: &AppSpec) -> Option<String> {
         let running = if matches!(self.progress(), Progress::Failed(_)) {
             self.last_good()

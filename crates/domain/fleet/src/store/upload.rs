@@ -27,7 +27,7 @@ impl Fleet {
             .filter(|upload| upload.lead == self.lead_revision && self.backup(unit).is_some())
     }
 
-    /// Returns the profiles of interrupted backups that the agent won't repeat.
+    /// Returns the profiles of interrupted backups that the agent won't retry.
     pub fn expired_uploads(&self) -> impl Iterator<Item = String> {
         let units = self
             .uploads

@@ -1,4 +1,5 @@
-//! The workloads of the agent app, and which of them may act.
+//! Looks up the agents, which are the workloads of the agent app, and decides which of them may be the *acting agent*:
+//! the only one that changes apps.
 
 use std::collections::BTreeMap;
 

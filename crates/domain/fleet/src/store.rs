@@ -267,8 +267,9 @@ pub enum Progress<'a> {
 }
 
 impl AppRecord {
-    /// Stores the rollout record `work.<app>.r<number>` in `self.work`, unless a better record is already there.
-    /// Set `self.entry` first, then call this for each record, from the highest `number` to the lowest.
+    /// Stores the rollout record `work.<app>.r<number>` in `self.rollout_record`, unless a better record is already
+    /// there. Set `self.entry` first, then call this for each record, from the highest `number` to the lowest.
+    ///
     /// The first record is kept (as an empty one if unreadable), unless a later one is for a newer revision of the app.
     /// That happens if a recreated app restarts the numbering, and Incus then runs a delayed write for the old app.
     pub fn add_record(&mut self, number: u64, parse: impl FnOnce() -> Option<RolloutRecord>) {

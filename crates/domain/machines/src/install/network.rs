@@ -1,5 +1,5 @@
 //! Assigns the static addresses of one network to machines. The result depends only on the configuration and on the
-//! addresses in the prior state, so the plan shows the final addresses and the apply repeats them.
+//! addresses in the prior state, so the plan shows the final addresses and the apply computes the same ones.
 
 use core::net::Ipv4Addr;
 use std::collections::BTreeMap;

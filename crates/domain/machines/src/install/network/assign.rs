@@ -1,5 +1,5 @@
-//! Assigns addresses in a parsed network: first to pinned machines, then to machines that keep their address, then to
-//! new ones.
+//! Assigns addresses in a parsed network: first to pinned machines, which request a specific address, then to machines
+//! that keep their address, then to new ones.
 
 use core::net::Ipv4Addr;
 use std::collections::{BTreeMap, BTreeSet};

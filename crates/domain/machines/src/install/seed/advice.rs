@@ -1,4 +1,5 @@
-//! Finds seed settings that IncusOS accepts but that are probably unintended. The provider shows each as a warning.
+//! Finds settings in an install seed (the files that configure IncusOS at first boot) that IncusOS accepts, but that
+//! are probably unintended. The provider shows each as a warning.
 
 use domain_spec::value::given::Given;
 use domain_spec::value::size;

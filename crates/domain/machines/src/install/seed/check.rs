@@ -1,5 +1,6 @@
-//! Validates a seed. IncusOS finds most mistakes only after booting, when the machine may have no network. So this
-//! module applies the IncusOS rules in advance, and also refuses values that IncusOS accepts but that can't work.
+//! Validates an install seed: the files that configure IncusOS at first boot. IncusOS finds most mistakes only after
+//! booting, when the machine may have no network. So this module applies the IncusOS rules in advance, and also refuses
+//! values that IncusOS accepts but that can't work.
 
 mod applications;
 mod certificates;

@@ -1,4 +1,5 @@
-//! Validates a seed's applications. IncusOS downloads them at first boot, and only logs an unknown name.
+//! Validates the IncusOS applications in an install seed. IncusOS downloads them at first boot. If a name is unknown,
+//! it only logs that.
 
 use domain_spec::value::given::Given;
 use domain_spec::value::issue::{Issue, item};

@@ -1,4 +1,5 @@
-//! Validates a seed's time zone and NTP servers. With an unknown time zone, IncusOS never finishes its first boot.
+//! Validates a seed's time zone and NTP servers. If IncusOS doesn't recognise the time zone, it never finishes its
+//! first boot.
 
 use core::net::IpAddr;
 

@@ -1,5 +1,6 @@
-//! Kept logs. LXC writes the console of each workload into a *segment*: a file in Incus's log folder of that instance.
-//! `docs/contributing/decisions/logs.md` has the design.
+//! The file names of kept logs, which stay on disk, unlike the console buffer of Incus. LXC writes the console of each
+//! workload into a *segment*: a file in Incus's log folder of that instance. `docs/contributing/decisions/logs.md` has
+//! the design.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -10,13 +11,14 @@ use crate::value::hex::hex;
 
 /// The config key with the name of a workload's segment.
 pub const KEY: &str = "user.homelab-ops.log";
-/// The file that has the path of its own folder on the member.
+/// A file in the log folder that contains the folder's path on the member, which the Incus API doesn't report.
 pub const FOLDER_FILE: &str = "snapshot_homelab.folder";
-/// The suffix of the older half of a segment.
+/// The suffix of the rotated file, which holds the older part of a segment.
 pub const ROTATED: &str = ".1";
-/// The suffix of the file with the times of a segment.
+/// The suffix of the file that holds the timestamps of a segment.
 pub const TIMES: &str = ".times";
-/// Incus serves only some names from its log folder, among them those that begin with `snapshot_`.
+/// The prefix of segment names. Incus serves only some files from its log folder, including those that begin with
+/// `snapshot_`.
 const PREFIX: &str = "snapshot_homelab-";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -27,7 +29,8 @@ pub enum LogMode {
     Kept,
 }
 
-/// The random part of the names of an app's segments. An app that is created again gets another one.
+/// The input for the hash in the names of an app's segments. It includes the app's random owner id, so an app that is
+/// created again gets different names.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogId(String);
 
@@ -36,7 +39,7 @@ impl LogId {
         Self(format!("{owner} {name}"))
     }
 
-    /// Returns the name of the segments of a place, without their generation.
+    /// Returns the common prefix of the segment names of one replica. The generation follows it.
     pub fn stem(&self, place: &Place) -> String {
         let hash = Sha256::digest(format!("{} {}", self.0, place.key()));
         format!("{PREFIX}{}-g", hex(&hash[..6]))

@@ -1,4 +1,5 @@
-//! Keeps a moved app or stack on its new member. The declared `member` moves it only when its value changes.
+//! Keeps an app or a stack on its new member after a move. An apply moves it to the declared `member` only when the
+//! user changes that value.
 //!
 //! After a move, the published spec has the new member in `member`, and the declared one in `moved_from`.
 
@@ -33,7 +34,8 @@ impl AppSpec {
         self
     }
 
-    /// Takes the member of `published`, if a move has changed it and `placement.member` is still the same.
+    /// Copies the member from `published`, if the app has been moved and the user hasn't changed `placement.member`
+    /// since.
     #[must_use]
     pub fn with_member_of(mut self, published: &AppSpec) -> Self {
         if let (Some(own), Some(theirs)) = (&mut self.placement, &published.placement)

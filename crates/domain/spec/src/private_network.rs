@@ -1,4 +1,5 @@
-//! Validates the attributes of `homelab_private_network`.
+//! Validates the attributes of `homelab_private_network`, a network across all members on which apps reach each other
+//! by name.
 
 use core::ops::RangeInclusive;
 
@@ -13,7 +14,7 @@ use crate::value::name;
 const PREFIX_LENGTHS: RangeInclusive<u8> = 16..=28;
 const MTUS: RangeInclusive<u32> = 1280..=9000;
 
-/// The apply chooses the values that are `None`.
+/// The validated spec of a private network. The provider chooses the values that are `None` during the apply.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NetworkSpec {
     pub name: String,

@@ -1,4 +1,5 @@
-//! The declared protection of an app or a stack. No change of it starts a rollout.
+//! The declared data protection of an app or a stack: snapshots, copies to a standby member, and backups. Changing it
+//! never starts a rollout.
 
 pub mod declared;
 pub mod schedule;
@@ -101,7 +102,7 @@ impl Failover {
 }
 
 impl Standby {
-    /// The lowest default of `max_loss`. Copies pause during a rollout.
+    /// The default of `max_loss` is at least this long, because copies pause during a rollout.
     const DEFAULT_MAX_LOSS: Duration = Duration::from_secs(5 * 60);
 
     /// Returns a standby with a manual failover, on a member that the agent chooses.
@@ -160,14 +161,15 @@ impl Protection {
             .is_some_and(|standby| standby.failover == Failover::Auto)
     }
 
-    /// Whether the copies are too frequent for a freeze.
+    /// Whether the copies to the standby are too frequent to freeze the workloads for each one.
     pub fn has_short_interval(&self) -> bool {
         self.standby
             .as_ref()
             .is_some_and(|standby| standby.every() < declared::MIN_INTERVAL)
     }
 
-    /// Takes the values that the user doesn't declare from `published`. So restic's image keeps its digest.
+    /// Copies the digest of restic's image from `published` if the image name is unchanged. The user doesn't declare
+    /// the digest.
     #[must_use]
     pub fn with_resolved_of(mut self, published: &Self) -> Self {
         if let (Some(own), Some(theirs)) = (&mut self.backup, &published.backup)

@@ -36,7 +36,7 @@ pub struct StackSpec {
     /// Whether a move may stop the stack's apps.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub allow_stop: bool,
-    /// Whether only the stack's own apps reach its private ports.
+    /// Whether the stack's private ports are reachable only from its own apps.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub isolated: bool,
     /// The volumes that the stack's apps can share, by name.

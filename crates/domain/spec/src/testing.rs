@@ -1,4 +1,4 @@
-//! Values for tests, also for those of other crates.
+//! Test fixtures, which other crates use too.
 
 use crate::app::share::{Protocol, Share};
 use crate::app::{AppSpec, Mount, MountSource, Volume, VolumeClass};

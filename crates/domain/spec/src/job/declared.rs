@@ -209,7 +209,7 @@ impl DeclaredJob {
     }
 }
 
-/// Whether `word` can name a program, and is no whole command line.
+/// Whether `word` looks like the name of a program, rather than a whole command line.
 pub(crate) fn is_program(word: &str) -> bool {
     !word.is_empty() && !word.contains(if word.starts_with('/') { " -" } else { " " })
 }

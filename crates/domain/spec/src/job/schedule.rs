@@ -28,12 +28,12 @@ pub struct Schedule {
     pub cron: String,
     /// A zone of the IANA database.
     pub timezone: String,
-    /// When an apply has set this schedule, by the cluster's clock. Earlier times need no run.
+    /// When an apply set this schedule, by the cluster's clock. The job doesn't run for scheduled times before that.
     pub since: Moment,
 }
 
 impl Schedule {
-    /// Returns why `cron` is not a schedule.
+    /// Validates a cron expression. The error says why it is invalid.
     pub fn check(cron: &str) -> Result<(), String> {
         if cron.len() > MAX_LENGTH {
             return Err(format!("It is longer than {MAX_LENGTH} characters"));
@@ -50,8 +50,8 @@ impl Schedule {
         }
     }
 
-    /// Warns if `cron` means other days here than in Vixie cron. That needs both the day and the weekday to match if one
-    /// of them begins with a star. `croner` does so only for a bare star.
+    /// Warns if `cron` selects different days here than in Vixie cron. Vixie cron requires both the day and the weekday
+    /// to match if either begins with a star. `croner` requires that only for a bare star.
     pub fn warning(cron: &str) -> Option<Issue> {
         let [minute, hour, day, month, weekday] = Vec::from_iter(cron.split_whitespace())[..]
         else {
@@ -76,7 +76,8 @@ impl Schedule {
         })
     }
 
-    /// Warns about a star for the minutes beside chosen hours, which usually was meant as once in each of those hours.
+    /// Warns about a schedule such as `* 3 * * *`, which runs every minute of the chosen hours. The user usually means
+    /// once in each of those hours.
     pub fn every_minute_warning(cron: &str) -> Option<Issue> {
         let ["*", hour, day, month, weekday] = Vec::from_iter(cron.split_whitespace())[..] else {
             return None;
@@ -110,7 +111,8 @@ impl Schedule {
     }
 }
 
-/// Continues a sentence about `cron` with the first of its five fields that is not valid.
+/// Returns the end of an error message, which names the first invalid field of `cron`. Empty if no single field is at
+/// fault.
 fn bad_field(cron: &str) -> String {
     let fields = Vec::from_iter(cron.split_whitespace());
     let is_bad = |index: &usize| {
@@ -137,7 +139,7 @@ fn parse(cron: &str) -> Result<Cron, CronError> {
     parser.build().parse(cron)
 }
 
-/// A moment in a time zone, for `croner`. This crate has no time zones of its own.
+/// A moment in a time zone, for `croner`. This crate has no time zone data, so the caller supplies `in_zone`.
 #[derive(Clone, Copy)]
 struct LocalTime<'a> {
     /// Since 1970-01-01 UTC.
@@ -186,7 +188,8 @@ impl CronDateTime for LocalTime<'_> {
         let days = years + day_of_year(civil.year(), civil.month(), civil.day()) - 1;
         let time = civil.hour() * 3600 + civil.minute() * 60 + civil.second();
         let local = i64::from(days) * DAY + i64::from(time);
-        // No zone changes its offset twice within two days.
+        // Try the UTC offsets of a day earlier and a day later. That suffices, because no zone changes its offset twice
+        // within two days.
         let [before, after] = [local - DAY, local + DAY].map(|near| {
             let offset = self.offset_at(near);
             let seconds = local - offset;

@@ -23,7 +23,7 @@ pub use standby::DeclaredStandby;
 pub const MIN_INTERVAL: Duration = Duration::from_secs(60);
 const DEFAULT_IMAGE: &str = "restic/restic:0.20.0";
 const DEFAULT_KEEP: [(&str, u64); 3] = [("daily", 7), ("weekly", 4), ("monthly", 6)];
-/// The counts in `backup.keep`.
+/// The names of the retention counts in `backup.keep`.
 pub const KEEP_RULES: [&str; 6] = ["last", "hourly", "daily", "weekly", "monthly", "yearly"];
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]

@@ -65,7 +65,7 @@ impl TimeOfDay {
         let period = Moment(0).plus(every.min(DAY)).0.max(1);
         let local = last.plus(every.saturating_sub(DAY)).0 + offset(last);
         let due = local + period - (local - self.minutes * 60_000).rem_euclid(period);
-        // Summer time may begin or end until then.
+        // Daylight saving time may begin or end before the backup is due.
         let guess = Moment(due - offset(last));
         let corrected = Moment(due - offset(guess));
         if every >= DAY && offset(corrected) == offset(guess) {

@@ -1,4 +1,5 @@
-//! Fills a `Declared…` struct from a configuration. The provider and the converter each translate their values to [`Input`].
+//! Deserialises a configuration into a `Declared…` struct. The provider and the converter each translate their own
+//! values to [`Input`] first.
 
 use std::collections::BTreeMap;
 
@@ -22,13 +23,14 @@ pub enum Input<'a> {
 }
 
 impl Input<'_> {
-    /// Reads an object. Each field gets the attribute of its name. All fields of an unknown object are unknown.
+    /// Deserialises an object into a struct, matching attributes to fields by name. All fields of an unknown object are
+    /// unknown.
     pub fn read<T: DeserializeOwned + Default>(&self) -> T {
         T::deserialize(self).unwrap_or_default()
     }
 }
 
-/// A value of another type counts as unknown, so the checks skip it. OpenTofu refuses it before the provider sees it.
+/// A value of the wrong type counts as unknown, so the checks skip it. OpenTofu refuses it before the provider sees it.
 impl<'de, T: Deserialize<'de>> Deserialize<'de> for Given<T> {
     fn deserialize<D: Deserializer<'de>>(input: D) -> Result<Self, D::Error> {
         Ok(match Option::deserialize(input) {
@@ -79,7 +81,7 @@ impl<'de> Deserializer<'de> for &Input<'_> {
         }
     }
 
-    /// Converts a number or a flag, as OpenTofu does.
+    /// Converts a number or a boolean to a string, as OpenTofu does.
     fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         match self {
             Input::Flag(flag) => visitor.visit_string(flag.to_string()),

@@ -1,5 +1,5 @@
 //! Validation errors with attribute paths. Checks collect all issues instead of stopping at the first, and the provider
-//! turns each into a diagnostic. Every issue is an error; there are no warnings here.
+//! turns each into a diagnostic. An issue has no severity: functions that return warnings use the same type.
 
 use core::fmt;
 

@@ -11,7 +11,8 @@ use serde::{Deserialize, Serialize};
 #[serde(transparent)]
 pub struct Moment(pub i64);
 
-/// Returns what a clock in a time zone shows at a moment, counted like a UTC time. `None` if the zone is unknown.
+/// Converts a moment to the local time of a zone, as the Unix time plus the zone's UTC offset. Returns `None` if the
+/// zone is unknown.
 pub type InZone = fn(Moment, &str) -> Option<Moment>;
 
 impl Moment {

@@ -8,7 +8,7 @@ use crate::value::issue::Issue;
 /// The prefixes of restic's remote repositories.
 const BACKENDS: [&str; 8] = ["s3", "rest", "sftp", "b2", "azure", "gs", "swift", "rclone"];
 
-/// Returns the name of the repository, and its place if that is on a NAS.
+/// Returns the name of the repository, and its share and folder if it is on a NAS.
 pub(super) fn read(
     backup: &DeclaredBackup,
     issues: &mut Vec<Issue>,
@@ -38,7 +38,8 @@ pub(super) fn read(
     Some((name, Some(NasFolder { share, folder })))
 }
 
-/// A folder outside the share would vanish with restic's container.
+/// Validates the repository's folder, which must be inside the share. A folder outside it would be deleted with
+/// restic's container.
 fn folder(text: &str, issues: &mut Vec<Issue>) -> Option<String> {
     let is_name = |name: &str| !matches!(name, "" | "." | "..");
     let is_odd = |letter: char| letter.is_control() || ":\\".contains(letter);
@@ -53,7 +54,7 @@ fn folder(text: &str, issues: &mut Vec<Issue>) -> Option<String> {
     None
 }
 
-/// The issues never quote the repository, which may contain a password.
+/// Validates a remote repository. The issues never quote it, because it may contain a password.
 fn remote(text: &str, issues: &mut Vec<Issue>) -> Option<String> {
     let location = text
         .split_once(':')

@@ -7,8 +7,8 @@ use crate::app::share::password;
 use crate::protection::Backup;
 use crate::value::issue::{Issue, Step, attribute, element};
 
-/// Returns the version of the secrets. The state has no write-only values, so only a missing version shows that the
-/// secrets are missing.
+/// Validates the secrets and returns the sum of their two versions. The OpenTofu state has no write-only values, so
+/// only a missing version shows that the secrets are missing.
 pub(super) fn read(
     outer: &DeclaredProtection,
     backup: &DeclaredBackup,
@@ -90,7 +90,8 @@ pub fn check_share_password(backup: &Backup, secrets: &SecretMap) -> Option<Issu
     }
 }
 
-/// Leaves the name out, because a user may have typed the password there.
+/// Returns the issue for a `password_secret` that names no secret. It doesn't quote the name, because the user may have
+/// typed the password there.
 fn missing_share_password() -> Issue {
     Issue::new(
         at("backup", "smb"),

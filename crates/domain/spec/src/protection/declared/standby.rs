@@ -1,4 +1,5 @@
-//! Validates `standby`. The checks that need the cluster are in `domain_protection::admit`.
+//! Validates `standby`, which schedules copies of the volumes to a second member for a failover. The checks that need
+//! the cluster are in `domain_protection::admit`.
 
 use core::time::Duration;
 
@@ -10,9 +11,9 @@ use crate::value::given::Given;
 use crate::value::issue::Issue;
 use crate::value::{duration, name};
 
-/// The shortest time between two copies that need no freeze.
+/// The minimum of `every`. Only copies that don't freeze the workloads can be this frequent.
 const MIN_INTERVAL: Duration = Duration::from_secs(10);
-/// How long a workload can still confirm writes after its member was last heard.
+/// How long a workload can still acknowledge writes after the last contact with its member.
 const LEASE_TAIL: Duration = Duration::from_secs(17);
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
@@ -73,7 +74,7 @@ fn failover(text: &str, issues: &mut Vec<Issue>) -> Option<Failover> {
     }
 }
 
-/// `failover` and `every` are `None` if they are unknown or invalid.
+/// Validates `max_loss`. `failover` and `every` are `None` if they are unknown or invalid.
 fn max_loss(
     text: &str,
     failover: Option<Failover>,
@@ -82,7 +83,7 @@ fn max_loss(
 ) -> Option<u64> {
     let path = at("standby", "max_loss");
     let max_loss = seconds(path.clone(), text, issues)?;
-    // A copy is `every` old just before the next one.
+    // Just before the next copy, the newest one is as old as `every`.
     let least = Duration::from_secs(every.unwrap_or_default()).saturating_add(LEASE_TAIL);
     if failover == Some(Failover::Manual) {
         issues.push(Issue::new(

@@ -1,5 +1,7 @@
-//! Sends the requests of network leases to Incus. `domain_protection::network_lease` makes the decisions, and the agent talks to the
-//! kernel and the LAN.
+//! Sends the Incus requests for network leases. A member passes the packets of a unit with automatic failover only
+//! while it holds the unit's lease, which a majority of the agents renews.
+//!
+//! `domain_protection::network_lease` makes the decisions, and the agent talks to the kernel and the LAN.
 
 pub mod equipment;
 pub(crate) mod fence;
@@ -17,10 +19,10 @@ use crate::store::{self, note};
 
 pub use fence::{PollRequest, Polls};
 
-/// Executes a step once. The holder decides again after its next read.
+/// Executes a step once, without retries. The agent that holds the lease decides again after its next read.
 ///
 /// # Errors
-/// An error that isn't transient means for [`Step::AddHook`] that the workload can't be guarded.
+/// For [`Step::AddHook`], a permanent error means that the lease can't be enforced for the workload.
 pub async fn execute(cluster: &Cluster, step: &Step) -> Result<(), Error> {
     match step {
         Step::Write(unit, epoch, record) => {
@@ -62,7 +64,7 @@ pub(crate) async fn patch(
     Ok(true)
 }
 
-/// Writes the state of a member, or deletes it.
+/// Writes the lease state of a member to the fleet project, or deletes it if `state` is `None`.
 pub async fn publish(
     cluster: &Cluster,
     member: &str,

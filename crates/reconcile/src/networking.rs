@@ -1,4 +1,5 @@
-//! Reads and prepares what the cards of a workload need. `domain_workloads::networking` makes the decisions.
+//! Reads and prepares what the network interfaces (cards) of a workload need. `domain_workloads::networking` makes the
+//! decisions.
 
 pub mod hooks;
 pub(crate) mod isolation;
@@ -23,7 +24,8 @@ use crate::error::Error;
 use crate::observe::{self, Listing};
 use crate::store;
 
-/// Incus changes the volatile keys of a workload that has just started, and the agent adds its hook.
+/// The maximum number of attempts to edit an instance's config. Edits can conflict, because Incus changes the volatile
+/// keys of a workload that has just started, and the agent adds its hook.
 const ATTEMPTS: usize = 5;
 
 /// What the concurrent apps of one process share.

@@ -27,7 +27,7 @@ const NOT_FOUND: i64 = 127;
 pub struct SendError {
     /// A sentence that contains no secret.
     pub reason: String,
-    /// Whether the receiver has answered with a 4xx status.
+    /// Whether the receiver has rejected the message with a 4xx status.
     pub is_refusal: bool,
 }
 
@@ -56,8 +56,8 @@ pub async fn store(cluster: &Cluster, record: &NotifyRecord) -> Result<(), Error
     note::write(cluster, &(), record).await
 }
 
-/// Lets the acting agent send a test message, so that the test takes the way of real ones. Returns the agent's name, and
-/// the format of the message.
+/// Makes the acting agent send a test message, so that the test takes the same path as real messages. Returns the
+/// agent's name and the format of the message.
 pub async fn request_test(cluster: &Cluster) -> Result<(String, Format), Error> {
     let snapshot = snapshot::read_basic(cluster).await?;
     let receiver = snapshot

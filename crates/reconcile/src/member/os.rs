@@ -59,14 +59,15 @@ pub(super) async fn write(
         }))
     };
     let written = fence.send_built(build).await.map(drop);
-    // The change of the network can lose the response. The next pass would then see no difference.
+    // Also restart if the response was lost, which a network change can cause. The next pass would see no difference,
+    // and so would not restart Incus.
     if must_restart.into_inner() && written.as_ref().err().is_none_or(Error::is_interrupted) {
         retry_transient(|| restart_incus(&fence, member)).await?;
     }
     written
 }
 
-/// Waits until Incus is back, so that the cluster misses only one member at a time.
+/// Restarts Incus on the member. Waits until it is back, so that only one member is down at a time.
 async fn restart_incus(fence: &Fence<'_>, member: &str) -> Result<(), Error> {
     let client = &fence.cluster().client;
     let pid = || async {

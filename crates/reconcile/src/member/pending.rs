@@ -1,4 +1,5 @@
-//! The agent's job for a member with `wait = false`: waits for the machine, joins it, and shows the progress.
+//! The agent's task for a member with `wait = false`, whose join the apply has left to the agent. It waits for the
+//! machine, joins it, and records the progress.
 
 use core::time::Duration;
 
@@ -22,7 +23,8 @@ use crate::{clock, joiner};
 
 /// The pause between two connections to a machine that doesn't answer.
 const PROBE_INTERVAL: Duration = Duration::from_secs(5);
-/// The pause after a refusal, and while a machine needs an update. A silent machine gets a full pass this often.
+/// The pause after a refusal, and while a machine needs an update. Also the interval between full passes for an
+/// unreachable machine.
 const SLOW_INTERVAL: Duration = Duration::from_secs(30);
 const SEARCH_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -35,7 +37,7 @@ struct Job<'a> {
     searched_at: Option<Instant>,
 }
 
-/// Returns when the machine has joined, or the job is cancelled. Errors are shown in the record, and retried.
+/// Runs until the machine has joined or the task is cancelled. Errors are written to the join record, and retried.
 #[tracing::instrument(name = "member", level = "error", skip_all, fields(name = %join.member))]
 pub(crate) async fn run(
     context: &Context,
@@ -104,7 +106,7 @@ impl Job<'_> {
                     )
                     .await?;
                     if matches!(refusal, Refusal::TooManyFailedJoins { .. }) {
-                        // The job's backoff delays the next attempts.
+                        // End the task, so that its backoff delays the next attempts.
                         return Ok(());
                     }
                     sleep(SLOW_INTERVAL).await;
@@ -147,7 +149,8 @@ impl Job<'_> {
     async fn show(&mut self, state: &str, why: String) -> Result<(), Error> {
         let before = self.record.as_ref();
         let same = before.filter(|record| record.state == state);
-        // The error of a silent machine alternates between a timeout and a missing route.
+        // Don't rewrite the record, because the error for an unreachable machine alternates between a timeout and a
+        // missing route.
         if same.is_some() && state == WAITING_FOR_HOST {
             return Ok(());
         }

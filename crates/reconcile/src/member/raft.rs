@@ -1,4 +1,5 @@
-//! Removes the database node that a broken join has left. The agent on the leader does it, because IncusOS has no shell.
+//! Removes the stale Raft node that a failed join has left in Incus's database. The agent on the database leader does
+//! this, because IncusOS has no shell.
 
 use core::time::Duration;
 
@@ -17,7 +18,7 @@ use crate::store;
 
 const TIME_LIMIT: Duration = Duration::from_secs(20);
 
-/// Asks the agent before a join. Ignores a failure, because only few joins find such a node.
+/// Before a join, asks that agent to remove a stale node at `address`. Ignores a failure, because such a node is rare.
 pub(super) async fn request_removal(cluster: &Cluster, address: &Address) {
     let _ = timeout(TIME_LIMIT, Box::pin(ask(cluster, address))).await;
 }
@@ -41,7 +42,7 @@ async fn ask(cluster: &Cluster, address: &Address) -> Option<()> {
         .map(drop)
 }
 
-/// Runs in the agent on the leader.
+/// Removes the stale node at `address`. Runs in the agent on the database leader.
 pub async fn remove_node(cluster: &Cluster, address: &str) -> Result<(), Error> {
     let members = cluster.client.send(members()).await?;
     check_stale(address, members.iter().map(|one| one.url.as_str())).map_err(Error::refused)?;

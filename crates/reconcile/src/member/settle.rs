@@ -12,7 +12,7 @@ use super::wait::Wait;
 use super::{Attempts, Call, MemberError, Publication, Settled, Tombstone, missing, read_cluster};
 use crate::member::{ClusterSnapshot, Error, StepError};
 
-/// What a member lacks if its create has failed, but no setting is known to be missing.
+/// The placeholder for the missing settings if a create has failed, but no particular setting is known to be missing.
 const UNFINISHED: &str = "the last step of its creation";
 
 /// Runs passes until no step is left for the member.
@@ -49,7 +49,8 @@ pub(super) async fn settle(
     }
 }
 
-/// Waits for the cluster. Then leaves the join to the agent and returns the cluster, unless the machine is ready.
+/// Waits until the cluster exists. If the machine is not ready, leaves the join to the agent and returns a snapshot of
+/// the cluster. Otherwise returns `None`.
 pub(super) async fn hand_over_unless_ready(
     call: &Call<'_>,
     spec: &MemberSpec,

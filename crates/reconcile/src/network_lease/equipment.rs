@@ -1,4 +1,5 @@
-//! Gives an agent's own container what leases need: the hook, the member's folder, and the cards to the kernel's table.
+//! Adds what network leases need to an agent's own container: a start hook, a mount of the member's lease folder, and
+//! the two NICs through which the agent reaches the kernel's packet filter table.
 
 use domain_fleet::observation::{Member, Workload};
 use domain_protection::network_lease::guard;
@@ -9,16 +10,17 @@ use crate::devices::agent;
 use crate::error::Error;
 use crate::service::bridge;
 
-/// Where the container has the member's folder.
+/// The path at which the container mounts the member's lease folder.
 pub const MOUNT: &str = "/homelab/lease";
 
-/// Creates the bridge of the agents' cards, unless it exists. Incus refuses this while a member is offline.
+/// Creates the bridge for the agents' lease NICs, unless it exists. Incus refuses this while a member is offline.
 pub async fn create_bridge(cluster: &Cluster, app: &str, members: &[Member]) -> Result<(), Error> {
     let (owner, config) = guard::bridge(app);
     bridge::create(cluster, &owner, &config, members).await
 }
 
-/// Returns whether the hook is new. It runs at the agent's next start.
+/// Adds the start hook to the agent's container, and returns whether it was missing. The hook runs at the agent's next
+/// start.
 pub async fn add_hook(cluster: &Cluster, own: &Workload, app: &str) -> Result<bool, Error> {
     super::patch(cluster, &own.name, |instance| {
         let config = instance.expanded_config.clone().unwrap_or_default();
@@ -27,7 +29,8 @@ pub async fn add_hook(cluster: &Cluster, own: &Workload, app: &str) -> Result<bo
     .await
 }
 
-/// Mounts the folder if it exists. At a boot, Incus looks for it before the hook has created it.
+/// Mounts the member's lease folder. The mount is optional, because at boot Incus looks for the folder before the hook
+/// has created it.
 pub async fn mount_folder(cluster: &Cluster, own: &Workload) -> Result<(), Error> {
     agent::remove(cluster, own, |name| name == LEASE_DEVICE).await?;
     let disk = [
@@ -39,7 +42,7 @@ pub async fn mount_folder(cluster: &Cluster, own: &Workload) -> Result<(), Error
     Ok(agent::add(cluster, own, LEASE_DEVICE, &disk).await?)
 }
 
-/// Adds the two cards, or replaces them.
+/// Adds the two lease NICs, or replaces them.
 pub async fn attach_cards(cluster: &Cluster, own: &Workload, app: &str) -> Result<(), Error> {
     let (owner, _) = guard::bridge(app);
     let bridge = bridge::get(cluster, &owner).await?.ok_or_else(|| {
@@ -62,7 +65,8 @@ pub async fn attach_cards(cluster: &Cluster, own: &Workload, app: &str) -> Resul
     Ok(())
 }
 
-/// The tables stay until the member reboots. They guard nothing.
+/// Removes the NICs, the mount and the hook. The kernel's tables stay until the member reboots, but they no longer
+/// guard any workload.
 pub async fn remove(cluster: &Cluster, own: &Workload) -> Result<(), Error> {
     agent::remove(cluster, own, |name| {
         [GATE_NIC, ECHO_NIC, LEASE_DEVICE].contains(&name)

@@ -1,4 +1,5 @@
-//! Proves for an automatic failover that the lease of the old member has ended.
+//! Proves, before an automatic failover, that the old member's network lease has ended, so that the member no longer
+//! passes the unit's packets.
 
 use core::time::Duration;
 
@@ -14,18 +15,19 @@ use crate::context::Context;
 use crate::error::Error;
 use crate::{clock, store};
 
-/// Asks the agent to poll the voters of `record` on the LAN.
+/// Asks the agent to poll the voters of `record` on the LAN. Voters are the agents that renew the lease.
 #[derive(Debug)]
 pub struct PollRequest {
     pub record: HolderRecord,
     pub fence: Option<u64>,
-    /// Gets the shortest silence. The agent drops it if the poll proves nothing.
+    /// Receives the shortest silence, which is the time since a voter last granted a renewal. The agent drops this
+    /// sender if the poll proves nothing.
     pub silence: oneshot::Sender<Duration>,
 }
 
 pub type Polls = mpsc::Sender<PollRequest>;
 
-/// Fails unless the voters are silent, and the failover to `copy` loses no more than `max_loss`.
+/// Fails unless the voters have stopped renewing the lease, and the failover to `copy` loses no more than `max_loss`.
 pub(crate) async fn poll(
     context: &Context,
     (fleet, unit): (&Fleet, &Unit),
@@ -55,8 +57,8 @@ pub(crate) async fn poll(
         .map_err(Error::refused)
 }
 
-/// Ends the lease of `member` for good. `site` must have been read after the entries were locked, so that it lists every
-/// workload that can still start.
+/// Ends the lease of `member` permanently. `site` must have been read after the entries were locked, so that it lists
+/// every workload that can still start.
 pub(crate) async fn end_lease(
     context: &Context,
     (site, unit): (&Site, &Unit),
@@ -73,7 +75,8 @@ pub(crate) async fn end_lease(
         .map(|one| one.name.as_str())
         .chain(site.fleet.started_jobs(unit, member));
     let record = outlook::check_armed(record.as_ref(), member, names).map_err(Error::refused)?;
-    // A new record also makes each late write of the holder fail, so write one even on top of a fenced record.
+    // Write a new record even if the current one is already fenced, because a new record makes any late write by the
+    // lease holder fail.
     let (epoch, record) = (epoch.unwrap_or_default() + 1, record.to_fence());
     store::holder::write(&context.cluster, unit, epoch, &record).await?;
     poll(context, (&site.fleet, unit), (&record, Some(epoch)), copy).await

@@ -1,4 +1,4 @@
-//! Takes the workloads of a destroyed app out of its lease.
+//! Removes the workloads of a destroyed app from the record of its network lease.
 
 use domain_fleet::unit::Unit;
 
@@ -6,10 +6,11 @@ use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::{snapshot, store};
 
-/// The holder and a destroy may write a record at the same time.
+/// The maximum number of write attempts. The lease holder and a destroy may write the record at the same time.
 const ATTEMPTS: usize = 5;
 
-/// Takes the deleted workloads out of the unit's record. The holder does that too, but its agent may be stopped.
+/// Removes the deleted workloads from the unit's record. The agent that holds the lease does that too, but it may be
+/// stopped.
 pub(crate) async fn forget_workloads(cluster: &Cluster, unit: &Unit) -> Result<(), Error> {
     let mut result = Ok(());
     if !store::known_fleet(cluster)

@@ -1,4 +1,5 @@
-//! Ends all leases when the agent app is destroyed. Without an agent, a guarded workload would be cut off for good.
+//! Turns off all network leases when the agent app is destroyed. Without an agent to renew its lease, a guarded
+//! workload would lose its network permanently.
 
 use core::time::Duration;
 
@@ -12,10 +13,10 @@ use crate::error::{Error, ignore_not_found};
 use crate::service::bridge;
 use crate::{snapshot, store};
 
-/// An agent that still guards a card after this time doesn't work.
+/// How long to wait for the agents. An agent that still guards a NIC after this time is considered broken.
 const TIMEOUT: Duration = LEASE_TIME.saturating_mul(8);
 
-/// Waits until the running agents of `app` have seen its tombstone, and have ended their guards.
+/// Waits until the running agents of `app` have seen its tombstone, and have stopped guarding workloads.
 pub(crate) async fn wait_for_agents(cluster: &Cluster, app: &str) -> Result<(), Error> {
     let began = Instant::now();
     let fleet = retry_transient(|| store::read_fleet(cluster)).await?;
@@ -33,8 +34,8 @@ pub(crate) async fn wait_for_agents(cluster: &Cluster, app: &str) -> Result<(), 
     Ok(())
 }
 
-/// Removes the hooks that a stopped agent has left, so that its workloads are open after their member's next boot.
-/// Deletes the bridge and the members' states.
+/// Removes the lease hooks that a stopped agent has left on workloads, so that their traffic isn't blocked after their
+/// member's next boot. Also deletes the lease bridge and the members' lease states.
 pub(crate) async fn clean_up(cluster: &Cluster, app: &str) -> Result<(), Error> {
     let fleet = store::read_fleet(cluster).await?;
     if !fleet.holders.is_empty() || !fleet.lease_members.is_empty() {

@@ -1,4 +1,4 @@
-//! Runs start hooks on a member without starting an app.
+//! Runs start hooks on a member without starting an app. A temporary empty container, the runner, carries the hooks.
 
 use core::time::Duration;
 
@@ -19,7 +19,7 @@ use crate::observe::facts;
 use crate::service::on;
 use crate::{observe, workload};
 
-/// How long a run waits for the runner of another process, before it takes that for a leftover.
+/// How long to wait for another process's runner before deleting it as orphaned.
 const RUN_TIME: Duration = Duration::from_secs(15);
 
 /// Loads the tunnels and the tables that the running workloads of a member need.
@@ -60,7 +60,8 @@ pub(crate) async fn run(
     }
 }
 
-/// Returns the error of the start if a hook has failed. Fails if Incus can't create or delete the runner.
+/// Runs the hooks. Returns `Some` with the runner's start error if a hook has failed. Fails if Incus can't create or
+/// delete the runner.
 pub(crate) async fn try_run(
     fence: &Fence<'_>,
     member: &Option<String>,
@@ -89,7 +90,7 @@ pub(crate) async fn try_run(
         ..InstancePost::new(name, Source::Empty)
     };
     let create = || fence.finish(on(instance::create(&cluster.project, &post), member));
-    // An agent that has lost its role meanwhile still deletes its runner.
+    // Don't use the fence here, so that an agent that has lost its role meanwhile still deletes its runner.
     let delete = async || {
         ignore_not_found(
             cluster

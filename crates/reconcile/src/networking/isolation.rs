@@ -1,4 +1,4 @@
-//! Creates and deletes the bridge of an isolated stack, and keeps its DNS records.
+//! Creates and deletes the bridge of an isolated stack, and maintains its DNS records.
 
 use domain_fleet::observation::Link;
 use domain_spec::app::AppSpec;
@@ -16,7 +16,8 @@ use crate::observe;
 use crate::observe::facts;
 use crate::service::bridge;
 
-/// One lock per isolated stack. Starts share it, and a change of the bridge takes it alone.
+/// One read-write lock per isolated stack. Workload starts take it shared, and a change of the bridge takes it
+/// exclusively.
 #[derive(Default)]
 struct BridgeLocks(Locks<tokio::sync::RwLock<()>>);
 
@@ -45,11 +46,12 @@ pub(crate) async fn create_bridge(cluster: &Cluster, stack: &str) -> Result<(), 
     let mut config = inherited_config(&shared);
     config.extend(dns_change(&config, &Names::new()).into_iter().flatten());
     bridge::create(cluster, &owner, &config, &listing.members).await?;
-    // The cached facts lack the bridge.
+    // Refresh the cached facts, which lack the new bridge.
     facts::read(cluster).await.map(drop)
 }
 
-/// Deletes the stack's bridge. Incus refuses that while a workload is on it, so each workload that leaves tries again.
+/// Deletes the stack's bridge. Incus refuses while a workload is attached to it, so this is retried whenever a workload
+/// leaves.
 pub(crate) async fn delete_bridge(cluster: &Cluster, stack: &str) {
     if let Err(error) = bridge::try_delete(cluster, &stack_owner(stack)).await {
         tracing::debug!("the bridge of stack {stack} stays: {error}");

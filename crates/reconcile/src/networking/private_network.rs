@@ -1,4 +1,5 @@
-//! Creates, repairs and destroys private networks. Each call may be interrupted, and the next one continues.
+//! Creates, repairs and destroys private networks, which span all members with a bridge and a VXLAN tunnel on each.
+//! Each call may be interrupted, and the next one continues.
 
 pub mod probe;
 mod record;
@@ -62,7 +63,7 @@ pub async fn create(
     owner: &str,
 ) -> Result<NetworkRecord, Error> {
     let (cluster, name) = (&context.cluster, &spec.name);
-    // The next network must see the subnet of this one.
+    // Hold the lock, so that the next network to be created sees this one's subnet.
     let _only_writer = cluster
         .shared::<crate::networking::Shared>()
         .records
@@ -153,11 +154,11 @@ pub async fn sync(context: &Context, name: &str) -> Result<(), Error> {
         &listing.instances,
         &members,
     );
-    // Only an apply creates a bridge again. The agent's read may be older than a destroy.
+    // Only an apply recreates a missing bridge, because the agent's read may predate a destroy.
     if context.agent().is_none() && record.phase == Phase::Active || !outdated.is_empty() {
         create_bridge(context, name, record, listing).await?;
     }
-    // The stored hooks come last, because they show the next process what is left to do.
+    // Update the hooks stored on the workloads last, because outdated ones tell the next process that work is left.
     let running = outdated.iter().filter(|one| one.power != Power::Stopped);
     let reloads = Vec::from_iter(
         BTreeSet::from_iter(running.map(|one| &one.member))
@@ -179,13 +180,13 @@ pub async fn sync(context: &Context, name: &str) -> Result<(), Error> {
     Ok(())
 }
 
-/// Repairs a network for an apply, which also takes an interrupted destroy back.
+/// Repairs a network for an apply. This also cancels an interrupted destroy.
 pub async fn repair(context: &Context, name: &str) -> Result<(), Error> {
     record::update(context, name, |record, _| record.phase = Phase::Active).await?;
     retry_transient(|| sync(context, name)).await
 }
 
-/// Syncs all networks after a member has joined or left. The next plan shows what has failed.
+/// Syncs all networks after a member has joined or left. Only logs a failure, which the next plan shows.
 pub(crate) fn follow_members(context: &Context) -> BoxFuture<'_, ()> {
     Box::pin(async move {
         let context = &context.with_cluster(context.cluster.for_members());
@@ -203,7 +204,8 @@ pub(crate) fn follow_members(context: &Context) -> BoxFuture<'_, ()> {
     })
 }
 
-/// Destroys the network of the configuration `owner`. Returns the apps and jobs for which it still stays.
+/// Destroys the network of the configuration `owner`. Returns the apps and jobs that still use it, and so delay its
+/// deletion.
 pub async fn destroy(context: &Context, name: &str, owner: &str) -> Result<Vec<String>, Error> {
     record::update(context, name, |record, _| {
         if record.owner == owner {
@@ -264,7 +266,7 @@ async fn delete_bridge(context: &Context, name: &str, listing: &Listing) -> Resu
         return Err(Error::refused("Incus deletes a bridge only while all members are online. Start or remove the offline member".to_owned()));
     }
     fence.check_now().await?;
-    // Incus refuses while an instance has a card on the bridge, which then keeps its tunnel.
+    // Delete the bridge first. Incus refuses while an instance has a NIC on it, and the tunnel must then stay too.
     bridge::try_delete(cluster, &network_owner(name)).await?;
     let (removal, members) = (
         [tunnels::removal_hook(&bridge_name::of_network(

@@ -1,4 +1,5 @@
-//! Finds the interface of a member that carries the cards on the LAN.
+//! Finds a member's uplink: the interface through which it reaches the LAN, and to which the workloads' LAN NICs
+//! attach.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -22,7 +23,8 @@ const PROJECT: &str = "default";
 
 const CACHE_TTL: Duration = Duration::from_secs(60);
 
-/// The results by member and declared parent. They keep the requests of a plan constant.
+/// Caches the uplink by member and declared parent, so that a plan's number of requests doesn't grow with the number of
+/// apps.
 pub(super) type Cache = Locks<Mutex<Option<(Instant, Option<Uplink>)>>>;
 
 /// Returns the uplinks of the machines that answer. `parent` is the declared interface.

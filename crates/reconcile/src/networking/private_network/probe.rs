@@ -81,7 +81,8 @@ pub async fn refresh(cluster: &Cluster, snapshot: &mut Snapshot) {
     }
 }
 
-/// A member whose Incus doesn't answer causes no fault, because `status` reports that member itself.
+/// Probes each pair of members, and returns the faults. Skips a member whose Incus doesn't answer, because `status`
+/// already reports that member.
 async fn faults(cluster: &Cluster, snapshot: &Snapshot, name: &str) -> Vec<Fault> {
     let (bridge, listing) = (
         bridge_name::of_network(&cluster.project, name),

@@ -1,4 +1,4 @@
-//! Changes the record of a private network.
+//! Updates the record of a private network in the fleet project, and assigns addresses in it.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -18,7 +18,7 @@ use crate::error::Error;
 use crate::observe::{self, Listing};
 use crate::store::{self, Fleet, series};
 
-/// Applies and the agent write the record, each for a moment.
+/// The maximum number of write attempts. Applies and the agent all write the record, but each write is brief.
 const ATTEMPTS: usize = 10;
 
 /// Applies `change` to the latest record, and stores the result. Returns `None` if there is no such network.
@@ -57,7 +57,7 @@ pub(super) async fn update<T>(
     }
 }
 
-/// Returns the card of `lease`, after its address is recorded.
+/// Assigns an address to `lease`, records it, and returns the settings of the NIC.
 pub(crate) async fn assign(
     context: &Context,
     network: &str,
@@ -93,8 +93,8 @@ pub(crate) async fn assign(
     card.await?.unwrap_or_else(missing).map_err(Error::refused)
 }
 
-/// Gives an exclusive app its lasting addresses before its rollout. So a full network stops no workload, and an apply that
-/// doesn't wait knows them too.
+/// Assigns an exclusive app its permanent addresses before its rollout. A full network then fails the apply before any
+/// workload is stopped, and an apply that doesn't wait for the rollout also knows the addresses.
 pub(crate) async fn reserve(
     context: &Context,
     spec: &AppSpec,

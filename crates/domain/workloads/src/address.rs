@@ -1,5 +1,6 @@
-//! Decides which members can serve an app's own address (`service.address`), and finds the workload behind it.
-//! Every member with a healthy replica has a forward for the address. An election chooses the agent that answers ARP.
+//! Decides which members can serve an app's own LAN address (`service.address`), and finds the workload behind it.
+//! Every member with a healthy replica has an Incus network forward for the address. The agents of those members elect
+//! the one that answers ARP for it.
 
 pub mod election;
 pub(crate) mod handover;
@@ -62,7 +63,8 @@ pub fn candidacies(
             && position(listen).is_some()
             && targets.all(|(_, rule)| app.health.failure(&rule.workload).is_none())
     };
-    // While all replicas are healthy, the agents need not know which other agents run.
+    // Compare health only if a check has failed. While all replicas are healthy, the agents need not know which other
+    // agents run.
     let has_failure = app.health.has_failure();
     // Prefer members with a running replica, and then those with a healthy one. If none runs, prefer online members,
     // where the next replica can start.
@@ -109,7 +111,8 @@ pub fn candidacies(
     .collect()
 }
 
-/// Returns the members whose agents answer ARP for `address`. More than one means that they don't hear each other.
+/// Returns the members whose agents answer ARP for `address`. More than one means that the agents don't receive each
+/// other's packets.
 pub fn holders(address: Ipv4Addr, agents: &Observation) -> BTreeSet<&str> {
     let holds = |agent: &&Workload| {
         agents.ready.contains(&agent.name)

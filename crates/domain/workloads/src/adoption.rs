@@ -29,7 +29,8 @@ pub struct AdoptableInstance {
     pub member: Option<String>,
     /// The fingerprint of the instance's image; empty if the instance was created without an image.
     pub base_image: String,
-    /// 0, unless homelab-ops has counted generations. The next generation must not need this instance's name.
+    /// The generation that the tool homelab-ops recorded on the instance, or else 0. Continuing that count keeps the
+    /// next generation's name from colliding with this instance's.
     #[serde(default)]
     pub generation: u64,
     pub description: String,

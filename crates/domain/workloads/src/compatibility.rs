@@ -1,5 +1,5 @@
 //! Checks that the running agents can read a spec, before an apply publishes it. An agent that finds an unknown setting
-//! stops repairing the app and stops answering for its address.
+//! stops repairing the app and stops answering ARP for its address.
 //!
 //! A new field of a spec needs a constant here, with the first version that reads it.
 

@@ -1,4 +1,5 @@
-//! Decides what happens to a declared file that the app has edited. Each generation has its own copy on its root disk.
+//! Decides whether an app's own edits to a declared file carry over to the next generation. Each generation has its own
+//! copy of the file on its root disk, so a rollout would otherwise lose them.
 
 use domain_fleet::observation::{Observation, Workload};
 use domain_spec::app::secret::SecretMap;
@@ -9,30 +10,32 @@ use crate::render::files::stored_paths;
 
 /// A file of the running spec that the app may have edited. It has no `Debug`, because the content may be a secret.
 pub struct Editable {
-    /// The path at which the app sees it.
+    /// The path at which the app sees the file.
     pub path: String,
-    /// Where the running workload stores it.
+    /// The path at which the running workload stores the file.
     pub stored: String,
     declared: Vec<u8>,
-    /// Where the next generation stores it, and what is declared for it. `None` if it is no longer declared.
+    /// The stored path and the declared content in the next generation. `None` if the file is no longer declared.
     next: Option<(String, Vec<u8>)>,
 }
 
 impl Editable {
-    /// Returns where the next generation stores the app's version, if the declared content stays.
+    /// Returns the path in the next generation to which the edited file is copied. `None` if the declared content has
+    /// changed or the file is no longer declared.
     pub fn carried_to(&self) -> Option<&str> {
         let (stored, next) = self.next.as_ref()?;
         (*next == self.declared).then_some(stored)
     }
 
-    /// Whether the app has written `content`. An empty file counts as none, which is how a user resets it.
+    /// Whether `content` is an edit by the app. An empty file is not, so a user can reset the file by emptying it.
     pub fn is_edit(&self, content: &[u8]) -> bool {
         let is_next = self.next.as_ref().is_some_and(|(_, next)| next == content);
         !content.is_empty() && content != self.declared && !is_next
     }
 }
 
-/// Returns the files of `before`. A stateless app has none, and a kept root disk has no generations.
+/// Returns the files of `before` that the app may have edited. Only an exclusive app in a container has any. An app
+/// that keeps its root disk has none, because it gets no new generations.
 pub fn editable(
     (before, old_secrets): (&AppSpec, &SecretMap),
     (spec, secrets): (&AppSpec, &SecretMap),
@@ -46,7 +49,7 @@ pub fn editable(
     }
     let next = Vec::from_iter(spec.files.iter().zip(stored_paths(spec, target)));
     let files = before.files.iter().zip(stored_paths(before, target));
-    // An interrupted reload leaves content that would look like an edit.
+    // Skip files with `reload` too, because an interrupted reload leaves content that would look like an edit.
     let files = files.filter(|((_, file), _)| !file.write_once && file.reload.is_none());
     files
         .filter_map(|((path, file), stored)| {
@@ -63,14 +66,15 @@ pub fn editable(
         .collect()
 }
 
-/// Returns the workloads that got the files of `before`, and have run with them. Each place has its newest first.
+/// Returns the workloads that may have edited files: those created from `before` that have run. The newest workload of
+/// each replica comes first.
 pub fn editors<'a>(
     before: &AppSpec,
     observation: &'a Observation,
 ) -> impl Iterator<Item = &'a Workload> {
     let hash = before.hash();
     observation.workloads.iter().rev().filter(move |workload| {
-        // A workload that was edited in Incus has a mark after its hash.
+        // Compare only the prefix, because the hash of a workload that was edited in Incus has a marker appended.
         workload.spec.starts_with(&hash)
             && workload.ever_started
             && workload.status.is_reachable()

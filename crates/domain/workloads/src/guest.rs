@@ -1,7 +1,9 @@
-//! Finds what a declaration expects from the system inside a virtual machine, and doesn't get.
+//! Checks that the guest system of a virtual machine does what the app's declaration expects: boot, mount its volumes,
+//! and receive its cloud-init settings.
 //!
-//! Incus lists a machine as running as soon as QEMU runs. Only incus-agent in the guest mounts volumes, and passes on the
-//! settings for cloud-init. An appliance has no such agent, and a blank disk has no system at all.
+//! Incus lists a virtual machine as running as soon as QEMU runs. But it needs incus-agent in the guest to mount
+//! volumes and to pass on the settings for cloud-init. An appliance has no such agent, and a blank disk has no system
+//! at all.
 
 use domain_fleet::observation::Workload;
 use domain_fleet::root_disk::kept::KeptState;
@@ -13,10 +15,10 @@ use domain_spec::value::issue::{Issue, Step, attribute};
 const CHOOSE_CHECK: &str = "Set `health.check` to `http` or `tcp`, or to `exec = { command = [\"true\"] }` if the image \
     has incus-agent. To accept a machine that may not have booted, set `health.check` to `running = {}`.";
 
-/// What a virtual machine has said about itself.
+/// What could be read from the guest of a virtual machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Guest {
-    /// Incus reaches no incus-agent.
+    /// Incus can't reach an incus-agent in the guest.
     Silent,
     /// `mounts` is the text of `/proc/mounts`; `None` if the guest has none, like Windows.
     Answers { mounts: Option<String> },
@@ -25,11 +27,11 @@ pub enum Guest {
 /// What an app needs from its guests, besides its health check.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Expectations {
-    /// Whether only incus-agent can show that the guest has booted, because the app declares no check.
+    /// Whether incus-agent must answer to prove that the guest has booted, because the app declares no health check.
     needs_agent: bool,
     /// The name of the device and the path of each volume and folder.
     mounts: Vec<(String, String)>,
-    /// Whether only incus-agent can bring the declared settings to cloud-init.
+    /// Whether the app declares cloud-init settings that can reach the guest only through incus-agent.
     has_cloud_init: bool,
 }
 
@@ -37,13 +39,14 @@ pub struct Expectations {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Unmet {
     Boot,
-    /// The paths that lie on the root disk.
+    /// The paths that are not mounted, so that writes to them go to the root disk.
     Mounts(Vec<String>),
     CloudInit,
 }
 
 impl Expectations {
-    /// Returns the expectations that protect data. A spec doesn't say whether its check is the default one.
+    /// Returns the expectations that protect data: the boot and the mounts. The caller passes `has_default_check`,
+    /// because a spec doesn't record whether its health check is the default one.
     pub fn of(spec: &AppSpec, has_default_check: bool) -> Self {
         if spec.workload.kind != Kind::Vm {
             return Self::default();
@@ -76,8 +79,9 @@ impl Expectations {
         *self == Self::default()
     }
 
-    /// Whether a trial of `workload` includes the expectations. A machine that serves, or that is being adopted, may have
-    /// data on its root disk, so they must not fail it. The failed edit of a kept machine loses no data.
+    /// Whether the health trial of `workload` checks the expectations. They must not fail a virtual machine that
+    /// already serves or is being adopted, because it may have data on its root disk. They do apply to an in-place edit
+    /// of one that keeps its root disk, because a failed edit loses no data.
     pub fn apply_to(
         &self,
         workload: &Workload,
@@ -113,7 +117,8 @@ impl Expectations {
     }
 }
 
-/// The tag finds a mount behind a symbolic link, and the path finds one whose long tag Incus has shortened.
+/// Whether `table`, the text of `/proc/mounts`, has the device. Matches by mount tag, which finds a mount behind a
+/// symbolic link, or by path, which finds one whose long tag Incus has shortened.
 fn is_mounted(table: &str, device: &str, path: &str) -> bool {
     let path = path.trim_end_matches('/').replace(' ', "\\040");
     table.lines().any(|line| {
@@ -167,7 +172,8 @@ impl Unmet {
     }
 }
 
-/// Warns that the default check says little about a virtual machine. `is_enforced`: the apply waits for incus-agent.
+/// Warns that the default health check says little about a virtual machine. `is_enforced` says whether the apply waits
+/// for incus-agent.
 pub fn default_check_warning(spec: &AppSpec, is_enforced: bool) -> Option<Issue> {
     let effect = if is_enforced {
         "A new generation then fails unless incus-agent answers in it."
@@ -188,7 +194,8 @@ pub fn default_check_warning(spec: &AppSpec, is_enforced: bool) -> Option<Issue>
     })
 }
 
-/// Warns that the services of a guest get no environment variables, unless the app had the same ones `before`.
+/// Warns that the services in a virtual machine get no environment variables. Doesn't warn again if `before` had the
+/// same ones.
 pub fn environment_warning(spec: &AppSpec, before: Option<&AppSpec>) -> Option<Issue> {
     let names = |spec: &AppSpec| {
         let names = Vec::from_iter(spec.workload.environment.keys().cloned());

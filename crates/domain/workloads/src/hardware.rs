@@ -19,7 +19,7 @@ pub enum Bus {
     Pci,
 }
 
-/// A piece of hardware that a member lists, with its values under the keys that select it.
+/// A piece of hardware that a member reports: its bus, and its values for keys such as `vendorid`.
 pub type Listed = (Bus, BTreeMap<&'static str, String>);
 
 /// What a member needs for an app, or for one of its devices.
@@ -51,7 +51,8 @@ impl Requirement {
         Some(Self::Listed(bus, selected.collect()))
     }
 
-    /// Whether a member with this hardware meets the requirement. Only a probe finds a path.
+    /// Whether a member with this hardware meets the requirement. Always false for the requirements that a hardware
+    /// list can't show, such as a path, which needs a probe.
     pub fn is_met_by(&self, hardware: &[Listed]) -> bool {
         let Self::Listed(bus, wanted) = self else {
             return false;
@@ -65,7 +66,7 @@ impl Requirement {
     }
 }
 
-/// Incus lists a PCI address with its domain, and accepts one without.
+/// Normalises a value for comparison. Incus lists a PCI address with its domain, but also accepts one without.
 fn normalise(value: &str) -> String {
     value.trim_start_matches("0000:").to_lowercase()
 }
@@ -74,7 +75,7 @@ fn normalise(value: &str) -> String {
 pub fn requirements(spec: &AppSpec) -> impl Iterator<Item = (&str, Requirement)> {
     spec.devices_everywhere.iter().filter_map(|name| {
         let device = spec.workload.devices.get(name)?;
-        // Incus starts a container without such a device.
+        // An optional device is not a requirement, because Incus starts a container without it.
         let is_optional = device
             .get("required")
             .is_some_and(|text| !domain_spec::app::device::is_true(text));

@@ -1,4 +1,5 @@
-//! Decides how the instances of an app reach its spec: preflight, rendering, rollouts, services and stacks.
+//! Decides how to bring the Incus instances of an app to its spec: preflight checks, rendering of the instance config,
+//! rollouts, services and stacks.
 //!
 //! A workload is an Incus instance that runs one generation of an app.
 

@@ -1,7 +1,7 @@
-//! Removes the output of apps and of other programs from a reason. The status page has no login, and notifications leave the
-//! site, so neither may show what a program has printed.
+//! Removes the quoted output of apps and other programs from a failure message, here called a reason. The status page
+//! has no login, and notifications leave the site, so neither may show what a program has printed.
 
-/// The phrases after which a reason quotes a program. The quote begins at the next colon.
+/// The phrases that introduce a program's output in a failure message. The output begins at the next colon.
 const INTRODUCTIONS: [&str; 4] = [
     "the health command ",
     "the reload command ",
@@ -23,7 +23,7 @@ pub fn printable(output: &str) -> String {
     text
 }
 
-/// Returns the first line of `reason`, up to its first quote.
+/// Returns the first line of `reason`, cut off where it begins to quote a program's output.
 pub fn without_output(reason: &str) -> &str {
     let line = reason.lines().next().unwrap_or_default();
     let quotes = INTRODUCTIONS.iter().filter_map(|phrase| {

@@ -3,14 +3,15 @@
 /// Stands in for a secret in a message.
 pub const REDACTED: &str = "***";
 
-/// Hides the login of every URL in `text`. A login may have a slash, so it reaches to the last `@` of the word.
+/// Redacts the login of every URL in `text`. A login may contain a slash, so everything up to the URL's last `@` is
+/// redacted.
 pub fn redact_logins(text: &str) -> String {
     let mut redacted = String::with_capacity(text.len());
     for word in text.split_inclusive(char::is_whitespace) {
         let login = word
             .split_once("://")
             .and_then(|(scheme, rest)| Some((scheme, rest.rsplit_once('@')?.1)));
-        // An image has an `@` before its digest.
+        // In an image reference, the `@` introduces a digest and marks no login.
         match login.filter(|(_, host)| !host.starts_with("sha256:")) {
             Some((scheme, host)) => redacted.extend([scheme, "://", REDACTED, "@", host]),
             None => redacted.push_str(word),

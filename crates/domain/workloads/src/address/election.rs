@@ -81,10 +81,11 @@ pub struct Election {
     now: usize,
     uncertain_until: usize,
     duties: BTreeMap<Ipv4Addr, Candidacy>,
-    /// The addresses of machines that run on this member, although Incus may still list them on another.
+    /// The addresses of virtual machines that have just migrated to this member. Incus may still list them on the old
+    /// one.
     arrivals: BTreeMap<Ipv4Addr, Candidacy>,
     states: BTreeMap<Ipv4Addr, State>,
-    /// The workloads of this member that have no network lease.
+    /// The workloads of this member whose network lease has ended, so that the member drops their packets.
     cut_off: BTreeSet<String>,
     /// For each address, the other member that took part in the address's last handover.
     partners: BTreeMap<Ipv4Addr, Mac>,
@@ -113,7 +114,8 @@ impl Election {
         self.duties = duties;
     }
 
-    /// Sets the workloads without a network lease. Their unit may run elsewhere, so the agent gives their addresses up.
+    /// Sets the workloads whose network lease has ended. Their app or stack may have failed over to another member, so
+    /// the agent releases their addresses.
     pub fn set_cut_off(&mut self, workloads: BTreeSet<String>) {
         self.cut_off = workloads;
     }
@@ -152,7 +154,7 @@ impl Election {
         };
         let now = self.now;
         if self.arrivals.contains_key(&address) {
-            // The old holder has missed the message.
+            // The old holder has missed the `Take` message, so send it again.
             *state = State::holder(now);
             self.outbox.push((Message::Take, address));
             return;

@@ -85,7 +85,7 @@ impl Handover {
         Some(taker.nic)
     }
 
-    /// Whether the connections from before the handover send nothing. A slow request may still be open.
+    /// Whether the connections from before the handover have stopped sending packets. A slow request may still be open.
     pub(super) fn is_quiet(&self, now: usize) -> bool {
         self.taker.is_some() && now - self.busy_at >= IDLE_TICKS
     }

@@ -1,7 +1,7 @@
 //! Decides which addresses follow a virtual machine through a live migration.
 //!
-//! The machine takes its open connections along, so nothing drains. The agent of the new member writes a copy of the
-//! forward before the guest runs there, and takes the address with the guest's first packet.
+//! The virtual machine keeps its open connections, so no draining is needed. The agent of the new member copies the
+//! Incus network forward before the guest runs there, and takes over the address when the guest sends its first packet.
 
 use std::collections::BTreeSet;
 
@@ -11,13 +11,13 @@ use domain_spec::app::AppSpec;
 
 use super::Candidacy;
 
-/// What a member needs to take over the address of a machine that migrates to it.
+/// What a member needs to take over the address of a virtual machine that migrates to it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Arrival {
     pub workload: String,
     /// The name of the NIC to which the forward leads.
     pub device: String,
-    /// The app's mark in a forward.
+    /// The marker that identifies the app as the owner in a network forward.
     pub owner: String,
     /// The forward on the new member.
     pub listen: ForwardKey,
@@ -30,8 +30,8 @@ pub fn is_followed(spec: &AppSpec) -> bool {
     spec.live_migration && spec.address().is_some()
 }
 
-/// Returns what `member` does if the machine that gets the app's traffic migrates to it. A member that forwards to another
-/// replica does nothing, because a forward has one target.
+/// Returns what `member` must set up if the virtual machine that gets the app's traffic migrates to it. Returns `None`
+/// for a member that forwards to another replica, because a forward has only one target.
 pub fn arrival(
     spec: &AppSpec,
     app: &Observation,
@@ -46,7 +46,8 @@ pub fn arrival(
             .filter(|(listen, _)| listen.address == address)
     };
     let targets = BTreeSet::from_iter(rules().map(|(_, rule)| &rule.workload));
-    // An evacuation stops the agent that has announced the address.
+    // If there is only one target, don't rely on the agent that announced the address, because an evacuation stops that
+    // agent.
     let machine = match Vec::from_iter(targets)[..] {
         [only] => app.workload(only)?,
         _ => super::target(address, app, agents)?,
@@ -74,7 +75,8 @@ pub fn arrival(
     })
 }
 
-/// Whether Incus is migrating a machine to which two members forward. A rollout must then leave both forwards alone.
+/// Whether Incus is migrating a virtual machine to which two members forward. A rollout must then leave both forwards
+/// alone.
 pub(crate) fn is_under_way(spec: &AppSpec, app: &Observation) -> bool {
     let mut rules = app.service_state.iter().flat_map(|state| state.rules());
     is_followed(spec)

@@ -1,5 +1,5 @@
-//! Recognises the instances that homelab-ops created. They have the same config keys as our workloads for the app, the
-//! replica and the generation, but no spec hash.
+//! Recognises the instances that the tool homelab-ops created, so that an app can adopt them. They have the same config
+//! keys as our workloads for the app, the replica and the generation, but no spec hash.
 
 use std::collections::BTreeMap;
 

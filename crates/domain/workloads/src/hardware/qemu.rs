@@ -9,7 +9,8 @@ use super::members_to_ask;
 pub const ADVICE: &str = "Incus has found no working QEMU or KVM there, and `incus warning list` says why. Enable \
     virtualization in the firmware, install QEMU, and restart Incus.";
 
-/// Records that `server` reports no QEMU. An up-to-date machine that runs there stays.
+/// Records that `server` reports no QEMU, so that no workload is placed there. Does nothing if an up-to-date virtual
+/// machine of the app already runs there.
 pub fn exclude(spec: &AppSpec, observation: &mut Observation, server: &str) {
     let mut running = observation
         .workloads
@@ -21,7 +22,7 @@ pub fn exclude(spec: &AppSpec, observation: &mut Observation, server: &str) {
     }
 }
 
-/// Refuses a virtual machine that its member, or each member, can't run.
+/// Refuses a virtual machine if its declared member lacks QEMU, or if all online members do.
 pub(crate) fn check(spec: &AppSpec, observation: &Observation) -> Option<Issue> {
     observation.without_qemu.first()?;
     let lacks = |name: &str| observation.without_qemu.contains(name);

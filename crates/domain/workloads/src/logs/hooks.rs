@@ -1,10 +1,11 @@
-//! Writes the lines of `raw.lxc` that keep a log. The hooks run as root on the member, and always succeed.
+//! Renders the lines of `raw.lxc` that write a workload's console output to a log file. The hooks run as root on the
+//! member, and always succeed.
 
 use domain_spec::app::place::Place;
 use domain_spec::hook::{Event, Hook, Script};
 use domain_spec::logs::LogId;
 
-/// The keys with which a user takes the console over.
+/// The LXC keys with which a user can configure the console in place of the provider.
 pub(crate) const CONSOLE_KEYS: [&str; 5] = [
     "lxc.console.path",
     "lxc.console.logfile",
@@ -13,11 +14,11 @@ pub(crate) const CONSOLE_KEYS: [&str; 5] = [
     "lxc.console.buffer.size",
 ];
 
-/// Returns the name of the segment, and the lines.
+/// Returns the name of the workload's log file (its segment), and the lines for `raw.lxc`.
 pub(crate) fn render(id: &LogId, place: &Place, generation: u64, image: &str) -> (String, String) {
     let stem = id.stem(place);
     let segment = format!("{stem}{generation}");
-    // The mark of a start has the image as one word.
+    // The log's start marker includes the image name, which must be a single word.
     let image = image.replace(
         |letter: char| !letter.is_ascii_alphanumeric() && !"._/:@+-".contains(letter),
         "_",
@@ -28,7 +29,7 @@ pub(crate) fn render(id: &LogId, place: &Place, generation: u64, image: &str) ->
             .set("o", &segment)
             .run(Script::ENTER_LOG_FOLDER)
     };
-    // Without the empty buffer size, a stop would replace the file with the last 128 KiB.
+    // `lxc.console.buffer.size` must be empty. Otherwise a stop would overwrite the file with the last 128 KiB.
     let lines = format!(
         "lxc.console.logfile = /run/{segment}/{segment}\nlxc.console.size = 4MB\nlxc.console.rotate = 1\nlxc.console.buffer.size =\n\
          {}\n{}",

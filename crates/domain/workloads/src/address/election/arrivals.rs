@@ -1,4 +1,5 @@
-//! Moves an address without an election or a drain, because its virtual machine has migrated.
+//! Moves an address to this member after its virtual machine has migrated here. Such an *arrival* skips the election
+//! and the draining of connections.
 
 use std::net::Ipv4Addr;
 
@@ -7,7 +8,8 @@ use crate::address::Candidacy;
 use crate::address::lan::Message;
 
 impl Election {
-    /// Announces `address` at once. No read of the cluster takes it away until [`Election::end_arrival`].
+    /// Takes and announces `address` at once. The agent keeps it regardless of what it reads from the cluster, until
+    /// [`Election::end_arrival`].
     pub fn on_arrival(&mut self, address: Ipv4Addr, duty: Candidacy) {
         self.arrivals.insert(address, duty.clone());
         self.duties.insert(address, duty);
@@ -17,13 +19,13 @@ impl Election {
             .extend(messages.map(|message| (message, address)));
     }
 
-    /// Lets the reads of the cluster decide about `address` again.
+    /// Ends the arrival, so that the observed state of the cluster decides again whether this member serves `address`.
     pub fn end_arrival(&mut self, address: Ipv4Addr) {
         self.arrivals.remove(&address);
     }
 
-    /// Ends the drain of workloads that have left this member with their connections. The new member's agent misses a
-    /// migration while it starts, as in the restore of an evacuated member.
+    /// Stops draining workloads that have migrated away, because their connections went with them. This covers a
+    /// migration that the new member's agent misses while it is starting, as when an evacuated member is restored.
     pub fn end_drains(&mut self, has_left: impl Fn(&String) -> bool) {
         for state in self.states.values_mut() {
             if let State::Holder(Holder {

@@ -1,5 +1,5 @@
-//! The handover protocol of the election: the holder sends `Offer`, a standby replies `Accept`, and the holder sends
-//! `Give`.
+//! The handover protocol, which moves an address from one agent to another: the holder sends `Offer`, a standby agent
+//! replies `Accept`, and the holder sends `Give`.
 
 use core::time::Duration;
 use std::net::Ipv4Addr;
@@ -36,8 +36,8 @@ impl Election {
             .map(|(address, _)| *address)
     }
 
-    /// Returns the workloads that keep a quiet handover from ending, each with its address. The caller looks for their
-    /// open connections, and calls [`Election::on_drained`] if there are none.
+    /// Returns the workloads, each with its address, that a handover still waits for although their traffic has
+    /// stopped. The caller checks them for open connections, and calls [`Election::on_drained`] if there are none.
     pub fn draining(&self) -> Vec<(Ipv4Addr, String)> {
         let handovers = self
             .states

@@ -49,7 +49,7 @@ use crate::error::Error;
 /// The instances of the project and the members of the cluster.
 #[derive(Debug, Clone, Default)]
 pub struct Listing {
-    /// How long Incus has needed for this listing.
+    /// How long Incus took to return this listing.
     pub latency: Duration,
     /// The members that accept only instances targeted at one of their cluster groups.
     pub group_only: BTreeSet<String>,
@@ -73,7 +73,7 @@ pub struct Listing {
     pub urls: BTreeMap<String, String>,
     /// The name of the only server, where Incus is not clustered.
     pub standalone: Option<String>,
-    /// The instances' own devices, by instance name. Network cards have no settings here.
+    /// The instances' own devices, by instance name. The settings of NICs are omitted.
     pub devices: OwnDevices,
     /// Built by the first call of `of_app`.
     pub index: OnceLock<Index>,
@@ -112,7 +112,8 @@ pub fn list(cluster: &Cluster) -> BoxFuture<'_, Result<Arc<Listing>, Error>> {
     })
 }
 
-/// Returns the last listing of this process, for work that only saves time later.
+/// Returns this process's cached listing, or reads one if there is none. It may be stale, so use it only for
+/// optimizations.
 pub(crate) async fn known_list(cluster: &Cluster) -> Result<Arc<Listing>, Error> {
     match cluster.shared::<SingleFlight<Listing>>().last().await {
         Some(listing) => Ok(listing),

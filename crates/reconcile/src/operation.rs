@@ -1,4 +1,5 @@
-//! Lets an apply or a destroy follow the rules of `domain_fleet::operation`.
+//! Makes an apply or a destroy wait for, or take over, other operations on the same unit, such as a move.
+//! `domain_fleet::operation` has the rules.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -23,7 +24,7 @@ fn admit(fleet: &Fleet, kind: Kind, unit: &Unit) -> Admission {
         &[Target::Unit(unit), Target::AllMembers],
         clock::now(),
     ) {
-        // The next revision takes a rollout or an update over by itself.
+        // Publishing the next revision implicitly takes over a rollout or an update.
         Admission::TakeOver(other) if !other.is_move() => Admission::Start,
         admission => admission,
     }
@@ -52,7 +53,7 @@ pub(crate) async fn before_apply(context: &Context, unit: &Unit) -> Result<Arc<F
             Admission::TakeOver(_) => {
                 run::with_heartbeat(cluster, Box::pin(moves::settle(context, unit, &moves::log)))
                     .await?;
-                // A stranded move can keep its lock.
+                // Check again, because a stranded move (one that has lost its new volumes) can keep its lock.
                 let fleet = retry_transient(|| store::read_fleet(cluster)).await?;
                 if let Admission::TakeOver(other) = admit(&fleet, Kind::Apply, unit) {
                     return Err(StoreError::Busy(other).into());

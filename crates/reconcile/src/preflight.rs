@@ -20,7 +20,7 @@ use crate::observe::{self, Listing};
 use crate::service::Survey;
 use crate::{clock, stack_app};
 
-/// For a change that replaces all workloads anyway.
+/// An empty set of manual edits, for a change that replaces all workloads anyway.
 pub(crate) const NO_EDITS: &BTreeMap<String, Edits> = &BTreeMap::new();
 
 /// Returns all issues that prevent applying `spec`. Changes no workload.

@@ -1,5 +1,5 @@
-//! Takes snapshots, and makes standby copies and backups. `domain_protection` makes the decisions, and `moves`
-//! executes restores and failovers.
+//! Protects the data of units (apps and stacks): takes snapshots, and makes standby copies and backups.
+//! `domain_protection` makes the decisions, and `moves` executes restores and failovers.
 //!
 //! Each call may be interrupted at any request. The `DataRecord` tells the next call what is complete.
 
@@ -34,7 +34,8 @@ use futures_util::future::BoxFuture;
 use crate::context::Context;
 use crate::error::Error;
 
-/// Does one duty of the agent. Records the failure of a copy, a backup or a failover for `homelabctl status`.
+/// Runs one of the agent's protection tasks. Records the failure of a copy, a backup or a failover for `homelabctl
+/// status`.
 pub fn run<'a>(
     context: &'a Context,
     unit: &'a Unit,

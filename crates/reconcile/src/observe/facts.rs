@@ -165,7 +165,8 @@ async fn groups(cluster: &Cluster) -> Result<Option<BTreeSet<String>>, Error> {
     Ok(Some(groups.into_iter().map(|group| group.name).collect()))
 }
 
-/// Returns `facts` with the instances as they are now. The other facts take Incus ten times as long.
+/// Returns `facts` with a fresh list of instances. The other facts are reused, because Incus takes ten times as long to
+/// return them.
 pub(crate) async fn with_current_instances(
     cluster: &Cluster,
     facts: &Facts,

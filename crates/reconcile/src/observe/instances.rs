@@ -31,7 +31,7 @@ struct Listed {
 impl From<Instance> for Listed {
     fn from(mut instance: Instance) -> Self {
         let mut devices = instance.devices.take();
-        // `nics` has what is needed of network cards.
+        // Drop the settings of NICs, because `nics` holds all that we need from them.
         for device in devices.iter_mut().flat_map(Devices::values_mut) {
             if device.get("type").is_some_and(|kind| kind == "nic") {
                 device.clear();
@@ -61,7 +61,7 @@ pub(super) async fn instances(
         cluster
             .shared::<crate::store::kept_disks::Presence>()
             .note_instance(&one.seen);
-        // A carrier counts as a volume.
+        // Skip carriers: such an instance only holds a kept root disk, so it is listed as a volume.
         if is_carrier(&one.seen.name) {
             continue;
         }

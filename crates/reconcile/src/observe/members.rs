@@ -62,8 +62,8 @@ pub(super) async fn machines(cluster: &Cluster) -> Result<Listing, Error> {
     })
 }
 
-/// Completes when Incus lists a member as offline that is not among the `outages`. A list of instances waits 20 s for a
-/// dead member, but a new list no longer asks that member.
+/// Completes when a member that is not among the `outages` goes offline. The caller then restarts its list of
+/// instances: a running request waits 20 s for a dead member, but a new request skips that member.
 pub(super) async fn until_next_outage(
     cluster: &Cluster,
     outages: oneshot::Receiver<BTreeMap<String, String>>,

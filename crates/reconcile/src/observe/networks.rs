@@ -1,5 +1,6 @@
-//! Reads the networks. For each one that it shows, Incus searches all profiles for its users, and a fleet has hundreds
-//! of profiles. Each app or stack may have a bridge of its own, so those are read from the kernel's state instead.
+//! Reads the Incus networks with as little load as possible. For each network that it returns, Incus searches all
+//! profiles for users, and a fleet has hundreds of profiles. Each app or stack may have its own bridge, so those
+//! bridges are read from the kernel's state instead.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -17,14 +18,15 @@ use crate::error::Error;
 
 const CONCURRENT_READS: usize = 8;
 
-/// A process without events sees an edit of a network after this time at the latest.
+/// The maximum age of the cached list. A process that receives no events sees an edit of a network after this time at
+/// the latest.
 const MAX_AGE: Duration = Duration::from_secs(300);
 
 #[derive(Default)]
 struct Shared {
     list: SingleFlight<Listed>,
     names: Mutex<Vec<String>>,
-    /// How often this process has noticed a change of the networks.
+    /// How many changes of the networks this process has noticed.
     changes: AtomicU64,
 }
 
@@ -71,7 +73,8 @@ async fn read_one(
     project: &str,
     name: String,
 ) -> Result<Option<Network>, Error> {
-    // The bridge is down on a member that is evacuated or starting.
+    // For the bridge of an app or a stack, try the kernel's state first. That fails on a member that is evacuated or
+    // starting, where the bridge is down.
     if bridge_name::is_of_apps(&name)
         && let Ok(state) = cluster.client.send(network::state(project, &name)).await
         && let Some(config) = addresses(&state)
@@ -87,7 +90,8 @@ async fn read_one(
     }
     match cluster.client.send(network::get(project, &name)).await {
         Ok(network) => Ok(Some(network)),
-        // The list of Incus omits these too, such as a tunnel whose type it can't tell without Open vSwitch.
+        // Skip a network that Incus can't describe, as its own list does. An example is a tunnel whose type Incus can't
+        // determine without Open vSwitch.
         Err(error) if error.status().is_some_and(|status| status != 503) => Ok(None),
         Err(error) => Err(error.into()),
     }
@@ -119,7 +123,8 @@ pub(crate) async fn list(cluster: &Cluster) -> Result<Arc<Vec<Network>>, Error> 
     Ok(Arc::clone(&shared.list.read(read).await?.networks))
 }
 
-/// Returns the last [`list`], unless a network has come, gone or changed since. Each rollout begins with a new list.
+/// Returns the cached [`list`], unless a network was created, deleted or changed since. Each rollout begins with a
+/// fresh list.
 pub(crate) async fn known(cluster: &Cluster) -> Result<Arc<Vec<Network>>, Error> {
     let shared = cluster.shared::<Shared>();
     let Some(last) = shared.list.last_within(MAX_AGE).await else {

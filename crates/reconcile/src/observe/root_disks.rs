@@ -1,4 +1,5 @@
-//! Lists the kept root disks, each as the volume that it counts as.
+//! Lists kept root disks (root disks that outlive a workload), converted to volumes so that the code for volumes
+//! handles them too.
 
 use crate::cluster::Cluster;
 use crate::error::Error;
@@ -7,7 +8,7 @@ use domain_spec::app::Kind;
 use incus::storage::root;
 use incus::storage::volume::Volume;
 
-/// Lists the kept root disks of a pool, each as the volume that it counts as.
+/// Lists the kept root disks of a pool, each converted to a volume.
 pub(crate) async fn list(cluster: &Cluster, pool: &str) -> Result<Vec<Volume>, Error> {
     let project = &cluster.project;
     let of = |kind: Kind| {
@@ -34,7 +35,7 @@ pub(crate) async fn list(cluster: &Cluster, pool: &str) -> Result<Vec<Volume>, E
         .collect())
 }
 
-/// A standalone server reports the location "none".
+/// Returns the member for a location, or `None` on a standalone server, which reports the location "none".
 pub(crate) fn member_of(location: &str) -> Option<&str> {
     Some(location).filter(|name| !["", "none"].contains(name))
 }

@@ -1,4 +1,4 @@
-//! Converts custom volumes for the code that copies and renames them.
+//! Reads custom volumes, and converts them to `StoredVolume` for the code that copies and renames them.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -13,10 +13,11 @@ use super::volume_list::{self, Volumes};
 use crate::cluster::Cluster;
 use crate::error::Error;
 
-/// How old a volume may be in a report of lost data.
+/// The maximum age of the cached volume data on which a report of lost data is based.
 pub const MAX_AGE: Duration = Duration::from_secs(600);
 
-/// Splits off the volumes that have a namesake with a higher counter in their pool.
+/// Splits the volumes into current and superseded ones. A volume is superseded if its pool has a volume with the same
+/// name and a higher counter.
 pub(crate) fn split_superseded(all: Volumes) -> (Volumes, Volumes) {
     let mut highest: BTreeMap<(String, String), u64> = BTreeMap::new();
     for (pool, volume) in all.iter().filter(|(_, volume)| counter(&volume.config) > 0) {
@@ -32,14 +33,14 @@ pub(crate) fn split_superseded(all: Volumes) -> (Volumes, Volumes) {
     })
 }
 
-/// Lists all custom volumes of the cluster's project. The work for one unit uses [`of_unit`].
+/// Lists all custom volumes of the cluster's project. For a single unit, use [`of_unit`].
 pub async fn read(cluster: &Cluster) -> Result<Vec<StoredVolume>, Error> {
     let (volumes, _) = split_superseded(volume_list::all(cluster).await?);
     Ok(of_project(&cluster.project, &volumes))
 }
 
-/// Like [`read`], for reports that are repeated. The names are current, but the config and the users of the volumes may
-/// be `max_age` old. So confirm with [`of_unit`] what looks wrong.
+/// Like [`read`], but cached, for periodic reports. The names are current, but the config and the users of the volumes
+/// may be `max_age` old. So if something looks wrong, confirm it with [`of_unit`].
 pub async fn recent(cluster: &Cluster, max_age: Duration) -> Result<Vec<StoredVolume>, Error> {
     let (volumes, _) = split_superseded(volume_list::recent(cluster, max_age).await?);
     Ok(of_project(&cluster.project, &volumes))
@@ -70,7 +71,7 @@ pub(crate) async fn of_volume(cluster: &Cluster, name: &str) -> Result<Vec<Store
 
 /// Reads the retired volumes of all units.
 pub(crate) async fn retired(cluster: &Cluster) -> Result<Vec<StoredVolume>, Error> {
-    // This list shows whether there are root disks among the volumes.
+    // List the instances first, because that detects whether there are kept root disks to read too.
     super::known_list(cluster).await?;
     within(cluster, &VolumeScope::default().with_retired()).await
 }

@@ -1,7 +1,7 @@
-//! Reads custom volumes: all of them in one list, or those of one unit by their names.
+//! Reads custom volumes, either all of them in one list request, or those of one unit by name.
 //!
-//! To show the users of one volume, Incus loads all instances and all profiles. So the time for the list grows with the
-//! square of the fleet.
+//! To report the users of one volume, Incus loads all instances and all profiles. So the time for the full list grows
+//! with the square of the fleet's size.
 
 mod cache;
 
@@ -25,7 +25,7 @@ use crate::store;
 use cache::VolumeCache;
 pub(crate) use cache::recent;
 
-/// So many volumes are always read one by one.
+/// Up to this many volumes are always read one by one.
 const FEW: usize = 8;
 
 /// Volumes, each with its pool.
@@ -45,18 +45,20 @@ struct Shared {
 struct Outage {
     last_heartbeat: String,
     seen_at: Instant,
-    /// The member's volumes. Incus passes a request for one volume to its member, so only the long list shows them.
+    /// The member's volumes. Incus forwards a request for one volume to its member, so during the outage only the full
+    /// list shows them.
     volumes: Option<Arc<Volumes>>,
 }
 
-/// The volumes of the project, each with its pool, and the members as they were afterwards.
+/// The names of the project's volumes, each with its pool, and the members as read right after the names.
 struct Names {
     volumes: Vec<(String, VolumeName)>,
     machines: Listing,
 }
 
 impl Names {
-    /// Whether Incus can answer a request for this volume. It passes that for a shared volume to the member that uses it.
+    /// Whether Incus can answer a request for this volume. For a shared volume all members must be online, because
+    /// Incus forwards the request to the member that uses it.
     fn can_get(&self, volume: &VolumeName) -> bool {
         self.machines.members.iter().all(|one| {
             one.status == MemberStatus::Online
@@ -65,7 +67,7 @@ impl Names {
     }
 }
 
-/// Lists all custom volumes and kept root disks of the project. Incus needs long for that.
+/// Lists all custom volumes and kept root disks of the project. This is slow.
 pub(crate) async fn all(cluster: &Cluster) -> Result<Volumes, Error> {
     let (custom, disks) = tokio::try_join!(list(cluster), root_disks(cluster))?;
     Ok(custom.iter().cloned().chain(disks).collect())
@@ -88,7 +90,8 @@ pub(crate) fn within<'a>(
     })
 }
 
-/// Returns `None` if only the list can show the volumes, for example because one was renamed meanwhile.
+/// Reads the volumes in `scope` one by one. Returns `None` if the caller must use the full list instead, for example
+/// because a volume was renamed meanwhile.
 async fn by_name(
     cluster: &Cluster,
     names: &Names,
@@ -96,7 +99,7 @@ async fn by_name(
 ) -> Result<Option<Volumes>, Error> {
     let wanted = names.volumes.iter();
     let wanted = Vec::from_iter(wanted.filter(|(_, one)| scope.contains(&one.name)));
-    // A volume costs Incus about half as much in the list.
+    // Per volume, the full list costs Incus about half as much as a single read.
     if wanted.len() > FEW.max(names.volumes.len() / 2) {
         return Ok(None);
     }

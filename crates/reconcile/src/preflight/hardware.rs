@@ -1,4 +1,5 @@
-//! Asks the members whether they can run virtual machines, and have the devices in `workload.devices_everywhere`. `domain_workloads::hardware` compares.
+//! Checks whether the members can run virtual machines, and whether they have the devices in
+//! `workload.devices_everywhere`. `domain_workloads::hardware` does the comparison.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -17,18 +18,18 @@ use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::preflight::mounts;
 
-/// How long an answer counts. Rollouts and copies ask often, and hardware rarely changes.
+/// How long an answer is cached. Rollouts and copies ask often, and hardware rarely changes.
 const MAX_AGE: Duration = Duration::from_secs(5 * 60);
 
-/// A member that has just failed must not delay the failover.
+/// The timeout for one member, so that a member that has just failed doesn't delay the failover.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Whether each member meets each requirement, and when it has answered.
 #[derive(Default)]
 struct Answers(Mutex<BTreeMap<(String, Requirement), (bool, Instant)>>);
 
-/// Excludes the members that lack one of the app's devices. A member that doesn't answer keeps its last answer. Sends no
-/// request for a container without `devices_everywhere`.
+/// Excludes the members that lack one of the app's devices. For a member that doesn't answer, uses its last cached
+/// answer. Sends no request for a container without `devices_everywhere`.
 pub(crate) async fn annotate(
     cluster: &Cluster,
     spec: &AppSpec,

@@ -1,4 +1,5 @@
-//! Hands the autostart of workloads with a standby or a backup to the agent, and back to Incus.
+//! Turns Incus's autostart off for workloads with a standby or a backup, so that the agent starts them instead. Also
+//! turns it back on.
 
 use domain_fleet::store::Fleet;
 use domain_fleet::unit::Unit;
@@ -12,7 +13,7 @@ use crate::context::fence::Fence;
 use crate::error::Error;
 use crate::{snapshot, store};
 
-/// Makes all changes, and returns the last error.
+/// Applies all changes, even after a failure, and returns the last error.
 pub(crate) async fn set(context: &Context, changes: &[Change]) -> Result<(), Error> {
     let (fence, mut result) = (Fence::new(context), Ok(()));
     for change in changes {
@@ -73,10 +74,11 @@ pub(super) async fn forget_stale_standbys(
     Ok(())
 }
 
-/// Gives the autostart back to Incus, after the agent was destroyed.
+/// Turns Incus's autostart back on, after the agent app was destroyed.
 pub(crate) async fn restore(context: &Context) -> Result<(), Error> {
     let snapshot = snapshot::read_basic(&context.cluster).await?;
-    // A later agent must not fail a unit over before it has turned the autostart off again.
+    // Clear the standby states, so that a future agent can't fail a unit over before it has turned the autostart off
+    // again.
     for unit in snapshot.fleet.data.keys() {
         super::record::update(context, unit, |record| record.standby = None).await?;
     }

@@ -26,7 +26,7 @@ use crate::{clock, snapshot};
 
 pub use repository::take_over;
 
-/// The config key on the containers that list backups for a person.
+/// The config key that marks the containers that list backups for the CLI.
 const LIST_OF: &str = "user.homelab-ops.list-of";
 const MIN_POLL_INTERVAL: Duration = Duration::from_millis(250);
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -47,8 +47,8 @@ pub(super) async fn list(
     restic.end(listed).await
 }
 
-/// Asks the agent for a backup now, and waits for it. `starts_again` allows it although the repository has only backups
-/// of other data, or is lost.
+/// Asks the agent for a backup now, and waits for it. `starts_again` allows the backup even if the repository is lost,
+/// or only has backups of other data.
 pub async fn request(context: &Context, unit: &Unit, starts_again: bool) -> Result<Point, Error> {
     let cluster = &context.cluster;
     let (mut request, began) = (None, Instant::now());

@@ -1,4 +1,5 @@
-//! Reads the points that a unit can be restored from, and forgets the copies that are gone.
+//! Reads the points (snapshots, copies, rescue volumes and backups) that a unit can be restored from. Also removes the
+//! records of copies that no longer exist.
 
 use domain_fleet::data::point::{Point, PointKind};
 use domain_fleet::site::Site;
@@ -35,7 +36,7 @@ pub async fn read(cluster: &Cluster, unit: &Unit, from: Option<&str>) -> Result<
     Ok(catalog)
 }
 
-/// Opens the repository, if the unit has one.
+/// Adds the backups in the unit's repository to `catalog`, if the unit has a repository.
 pub async fn add_backups(context: &Context, catalog: &mut Catalog) -> Result<(), Error> {
     if catalog.site.fleet.backup(&catalog.unit).is_some() {
         catalog.add_backups(Box::pin(backup::list(context, &catalog.site, &catalog.unit)).await?);
@@ -62,13 +63,13 @@ pub(super) async fn lacks_snapshot(
     }
 }
 
-/// Removes the copies from the records whose volumes are gone, so that the agent makes new ones.
+/// Removes the records of copies whose volumes are gone, so that the agent makes new copies.
 pub(crate) async fn forget_lost_copies(context: &Context) -> Result<(), Error> {
     let cluster = &context.cluster;
     let recent = stored::recent(cluster, stored::MAX_AGE).await?;
     let known = store::known_fleet(cluster).await?;
     for (unit, _) in known.lost_copies(&cluster.project, &recent) {
-        // A copy that is recorded before its volumes are read can't be missing because it is new.
+        // Read the records before the volumes, so that a copy made in between is not mistaken for a lost one.
         let fleet = store::read_fleet(cluster).await?;
         let volumes = stored::of_unit(cluster, &fleet, &unit).await?;
         let mut lost = fleet.lost_copies(&cluster.project, &volumes).into_iter();

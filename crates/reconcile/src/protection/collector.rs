@@ -1,4 +1,5 @@
-//! Deletes the retired volumes that are due, as `domain_protection::collector` decides.
+//! The garbage collector for retired volumes: old volumes and copies that nothing needs any more.
+//! `domain_protection::collector` decides when they are due for deletion.
 
 use domain_fleet::retired::{self, RetiredSet};
 use domain_fleet::store::Fleet;
@@ -22,7 +23,7 @@ use crate::{clock, store};
 /// Deletes the volumes that are due at `now`. After a failure, goes on with the other sets, and returns the first error.
 pub async fn run(context: &Context, now: Moment) -> Result<(), Error> {
     let cluster = &context.cluster;
-    // The agent reads all volumes for its report anyway, without slowing Incus down.
+    // The agent uses the cache, which it fills for its report anyway at a rate that doesn't slow Incus down.
     let volumes = match context.agent() {
         Some(_) => stored::recent(cluster, stored::MAX_AGE).await?,
         None => stored::retired(cluster).await?,
@@ -56,8 +57,8 @@ pub(crate) async fn run_or_log(context: &Context, now: Moment) {
     }
 }
 
-/// Collects at the end of a destroy, unless an agent does that. Of several parallel destroys, the last one finds the
-/// fleet empty.
+/// Runs the collector at the end of a destroy, unless the fleet has an agent to do that. Of several parallel destroys,
+/// the last one finds the fleet empty.
 pub(crate) async fn run_after_destroy(context: &Context) {
     let fleet = store::read_fleet(&context.cluster).await;
     if let Some(now) = fleet
@@ -117,7 +118,7 @@ async fn collect(
     Ok(())
 }
 
-/// Adds to the `reason` for a lack of space on `member` how to delete its retired volumes.
+/// Takes the `reason` why `member` lacks space, and appends advice on how to delete its retired volumes.
 pub(crate) async fn with_advice(cluster: &Cluster, member: &str, reason: &str) -> String {
     let retired = stored::retired(cluster).await.unwrap_or_default();
     match collector::advice(&retired, member) {

@@ -1,4 +1,4 @@
-//! Keeps what this process has last read of each volume, so that a repeated report needs no list of all volumes.
+//! Caches each volume as this process last read it, so that periodic reports don't need the full list of volumes.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,7 +12,8 @@ use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::observe::root_disks::member_of;
 
-/// After each request, [`recent`] leaves Incus to other work for so many times the duration of that request.
+/// After each request, [`recent`] sleeps for this multiple of the request's duration, to leave Incus time for other
+/// work.
 const PAUSE_FACTOR: u32 = 3;
 
 /// The pool and the name of a volume.

@@ -100,11 +100,12 @@ impl Job<'_> {
             .extend(cache::prepare(fence, site, unit, &container.member).await);
         let restic = container.start().await?;
         let result = async {
-            // Open the repository first, so that a backup that can't work freezes nothing.
+            // Open the repository first, so that no workload is frozen for a backup that can't work.
             let stored = self.open(&restic, &subject, is_requested).await?;
             let new = Box::pin(self.back_up(&restic, &stored, began)).await?;
             let maintain = repository::maintain(context, unit, self.backup, &restic, &stored, &new);
-            // The backup itself is good, and `status` shows this failure separately.
+            // Only log a failed maintenance: the backup itself has succeeded, and `status` shows this failure
+            // separately.
             log_leftover(
                 unit,
                 record::attempt(context, unit, Activity::Maintenance, maintain.boxed()).await,
@@ -190,7 +191,7 @@ impl Job<'_> {
         Ok(new)
     }
 
-    /// Returns the unit's backups. Creates the repository if it is new, or if a person has asked to start again.
+    /// Returns the unit's backups. Creates the repository if it is new, or if the user has asked to start again.
     async fn open(
         &self,
         restic: &Restic<'_>,
@@ -200,14 +201,15 @@ impl Job<'_> {
         let repository = &self.backup.repository;
         let starts_again = is_requested && subject.record.backup.starts_again;
         if starts_again || !location::has_existed(&subject.site.fleet, self.backup) {
-            // Don't look first: restic would wait for a bucket that only `init` creates.
+            // Don't check first whether the repository exists: restic would wait for a bucket that only `init` creates.
             match restic.run(restic::init()).await {
                 Err(Error::Rollout(RolloutError::Restic { output, .. }))
                     if output.contains("already") => {}
                 result => drop(result?),
             }
         }
-        // A killed prune or check leaves a lock that blocks all backups. A server that forbids deletions still gets one.
+        // Remove stale locks, because a killed prune or check leaves a lock that blocks all backups. Only log a
+        // failure, so that backups still work on a server that forbids deletions.
         let (stored, unlocked) = tokio::join!(
             restic.list_existing(Some(self.unit), true),
             restic.run(restic::unlock())

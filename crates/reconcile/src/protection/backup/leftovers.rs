@@ -1,4 +1,4 @@
-//! Deletes what a backup leaves in the cluster, also after it was interrupted.
+//! Deletes the temporary containers and volumes of a backup, including those of an interrupted one.
 
 use core::time::Duration;
 
@@ -20,7 +20,7 @@ use crate::{observe, store, workload};
 /// The config key on the containers of the agent's backups.
 pub(super) const BACKUP_OF: &str = "user.homelab-ops.backup-of";
 
-/// Ends the backups that the destroyed agents had begun.
+/// Cleans up the backups that were in progress when the agents were destroyed.
 pub(crate) async fn end_abandoned(context: &Context) -> Result<(), Error> {
     let fleet = store::read_fleet(&context.cluster).await?;
     for unit in fleet.uploads.keys() {
@@ -49,7 +49,7 @@ pub(super) async fn clean_up(context: &Context, unit: &Unit) -> Result<(), Error
             workload::delete(fence, &instance.name, Duration::ZERO).await?;
         }
     }
-    // A destroy can't delete the cache of a running backup.
+    // Delete the cache here, because a destroy can't delete it while a backup is running.
     if site.fleet.backup(unit).is_none() {
         cache::delete(fence, unit, &site.volumes).await;
     }

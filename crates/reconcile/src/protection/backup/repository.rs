@@ -25,7 +25,7 @@ pub(super) async fn identify(cluster: &Cluster) -> Result<(), Error> {
     }
     let id = format!("{:016x}", RandomState::new().hash_one(clock::writer()));
     let created = note::create(cluster, &(), &FleetId(id)).await;
-    // A backup to another repository may have been faster.
+    // A concurrent backup to another repository may have created the id first, which is fine.
     store::read_fleet(cluster)
         .await?
         .id
@@ -49,7 +49,7 @@ pub(super) async fn update(
     retry_transient(|| note::write(cluster, unit, &record)).await
 }
 
-/// Lets the retention of this fleet cover the backups with these ids.
+/// Adopts the backups with these ids, so that this fleet's retention policy applies to them.
 pub async fn take_over(cluster: &Cluster, unit: &Unit, ids: Vec<String>) -> Result<(), Error> {
     update(cluster, unit, |record| {
         record.adopted.extend(ids);
@@ -58,7 +58,8 @@ pub async fn take_over(cluster: &Cluster, unit: &Unit, ids: Vec<String>) -> Resu
     .await
 }
 
-/// Deletes the backups among `stored` that `new` has displaced. Prunes and checks the repository if that is due.
+/// Deletes the backups among `stored` that have expired now that `new` exists. Prunes and checks the repository if that
+/// is due.
 pub(super) async fn maintain(
     context: &Context,
     unit: &Unit,

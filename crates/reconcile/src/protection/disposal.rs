@@ -1,4 +1,5 @@
-//! Retires or keeps the copies of a unit's data, as `domain_protection::disposal` decides.
+//! Keeps, retires or deletes the copies of a unit's data, as `domain_protection::disposal` decides. A retired volume is
+//! deleted later by the volume collector.
 
 use domain_fleet::data::point::Point;
 use domain_fleet::store::Fleet;
@@ -38,7 +39,7 @@ pub(crate) async fn retire(fence: &Fence<'_>, retire: &Retire) -> Result<(), Err
     copies::rename(fence, &retire.rename).await
 }
 
-/// Lets the retired predecessors of `deleted` expire, before the user gives that volume up.
+/// Allows the retired predecessors of `deleted` to expire. Call this before deleting that volume for the user.
 pub(crate) async fn release_predecessors(
     fence: &Fence<'_>,
     fleet: &Fleet,

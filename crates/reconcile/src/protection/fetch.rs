@@ -21,8 +21,8 @@ use crate::error::Error;
 use crate::image::{self, InUse, PullContext};
 use crate::volume::{copies, space};
 
-/// Fails with all reasons why the fetch can't work. Adds the OCI configurations that a backup lacks to `restore`.
-/// `command` is what the user has typed.
+/// Checks that the fetch can work, and fails with all the reasons if it can't. Adds the OCI configurations that a
+/// backup lacks to `restore`. `command` is what the user has typed.
 pub(super) async fn check(
     cluster: &Cluster,
     site: &Site,
@@ -120,7 +120,7 @@ pub(crate) async fn volumes(
                 holder: Some(holder),
                 ..
             } => copies::clone_to(fence, holder, snapshot, volume.clone()).await,
-            // The import of its archive creates a root disk.
+            // A root disk is created later, by importing its archive.
             RestoreVolume { volume, .. } if is_root_disk(&volume.name) => Ok(()),
             RestoreVolume { volume, .. } => copies::create(fence, volume).await,
         }

@@ -1,4 +1,5 @@
-//! Gives a person access to the files of a point, while the unit runs.
+//! Lets the CLI read the files in a point (a snapshot, a copy, rescue volumes or a backup) while the unit keeps
+//! running.
 
 use domain_fleet::data::point::Point;
 use domain_fleet::root_disk::carrier::is_root_disk;
@@ -22,7 +23,7 @@ use crate::context::fence::Fence;
 use crate::error::Error;
 use crate::volume::{copies, root_disk, sftp_location};
 
-/// Runs `read` with a restic that can open the unit's repository.
+/// Runs `read` with a restic container that can open the unit's repository.
 pub async fn with_restic<T, E: From<Error>>(
     context: &Context,
     site: &Site,
@@ -41,7 +42,8 @@ pub async fn with_restic<T, E: From<Error>>(
     scratch::with(context, unit, Purpose::Files, &id, work).await
 }
 
-/// Runs `read` with an SFTP connection to the data that a point in the cluster has of `source`.
+/// Runs `read` with an SFTP connection to the data of the volume `source` in `point`. The point must be stored in the
+/// cluster.
 pub async fn with_volume<T, E: From<Error>>(
     context: &Context,
     (site, unit): (&Site, &Unit),

@@ -22,7 +22,8 @@ use crate::{clock, observe, store};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Runs `work` while the writers of `site` are frozen. Fails if a workload may have written meanwhile.
+/// Runs `work` while the workloads that write to the volumes of `site` are frozen. Fails if a workload may have written
+/// meanwhile.
 pub(super) async fn around(
     context: &Context,
     unit: &Unit,
@@ -37,7 +38,7 @@ pub(super) async fn around(
     let paused = async {
         let held = set_all(context, writers, Action::Freeze).await?;
         work.await?;
-        // The list of all instances would keep the app frozen for longer in a large fleet.
+        // Read only these instances, because in a large fleet listing all of them would keep the app frozen for longer.
         let instances = observe::instances_named(&context.cluster, |name| {
             may_write(site, unit, &before.instances, name)
         })
@@ -51,7 +52,8 @@ pub(super) async fn around(
     };
     let took = began.elapsed();
     let thawed = retry_transient(|| set_all(context, &frozen, Action::Unfreeze)).await;
-    // Keep the lock if a freeze may still arrive. The agent then thaws again.
+    // Keep the lock if the thaw has failed, or if an unanswered freeze request may still take effect. The agent then
+    // thaws again.
     if thawed.is_err() || result.as_ref().is_err_and(Error::is_unanswered) {
         return result.and(thawed.map(drop));
     }
@@ -67,7 +69,8 @@ pub(super) async fn around(
     result
 }
 
-/// Runs `work` while no other process freezes the unit. If the lock isn't free within `patience`, runs it without.
+/// Runs `work` under the freeze lock, so that no other process freezes the unit. If the lock isn't free within
+/// `patience`, runs `work` without it.
 pub(crate) async fn prevent<T>(
     context: &Context,
     unit: &Unit,
@@ -85,14 +88,14 @@ pub(crate) async fn prevent<T>(
         result = work => result,
         () = heartbeat(context, unit, holder) => unreachable!("the heartbeat never ends"),
     };
-    // The agent takes over a lock that stays.
+    // If the thaw has failed, keep the lock, so that the agent takes it over.
     if thawed.is_ok() {
         let _ = record::update(context, unit, |record| record.unlock(holder)).await;
     }
     result
 }
 
-/// Thaws the workloads of a freeze whose holder has ended.
+/// Takes over an expired freeze, whose holder process has ended, and thaws its workloads.
 pub(super) async fn take_over(
     context: &Context,
     unit: &Unit,
@@ -115,7 +118,8 @@ pub(super) async fn take_over(
     Ok(())
 }
 
-/// Thaws those of `workloads` that a freeze lists, and leaves its lock. A holder that still runs discards its snapshot.
+/// Thaws those of `workloads` that a freeze lists, without releasing its lock. If the lock's holder is still running,
+/// it discards its snapshot.
 pub async fn end_early(context: &Context, workloads: &BTreeSet<String>) -> Result<(), Error> {
     let fleet = store::read_fleet(&context.cluster).await?;
     set_all(context, &fleet.frozen_among(workloads), Action::Unfreeze)
@@ -166,7 +170,7 @@ async fn heartbeat(context: &Context, unit: &Unit, holder: &str) {
                 .filter(|freeze| freeze.holder == holder)
                 .for_each(|freeze| freeze.counter += 1)
         });
-        // If the writes keep failing, another process thaws, and `unlock` shows that.
+        // Ignore errors. If the writes keep failing, another process thaws the workloads, and `unlock` reports that.
         let _ = count.await;
     }
 }

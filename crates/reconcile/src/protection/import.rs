@@ -1,4 +1,4 @@
-//! Replaces the data of a volume with files that a person sends.
+//! Replaces the data of a volume with files that the user uploads through the CLI.
 
 use core::time::Duration;
 

@@ -1,4 +1,5 @@
-//! What an apply and a destroy of an app or a stack do for its protection.
+//! The steps for a unit's data protection (snapshots, standby and backup) that run during the apply or destroy of an
+//! app or a stack.
 
 use std::collections::BTreeSet;
 
@@ -29,7 +30,8 @@ use crate::snapshot::Snapshot;
 use crate::store::note;
 use crate::{clock, image, observe, store};
 
-/// Completes a declared protection for the next revision. Returns the reasons against it. Changes nothing.
+/// Validates a declared protection for the next revision, and fills in its resolved values. Returns the issues. Changes
+/// nothing in the cluster.
 pub(crate) async fn prepare(
     cluster: &Cluster,
     unit: &Unit,
@@ -109,7 +111,8 @@ pub(crate) async fn before_publish(
     retry_transient(|| note::write_backup_secrets(&context.cluster, unit, &secrets)).await
 }
 
-/// Deletes the secrets of a removed backup, and the local snapshots of a removed standby. The next apply repeats a failure.
+/// Deletes the secrets of a removed backup, and the local snapshots of a removed standby. After a failure, the next
+/// apply retries.
 pub(crate) async fn after_publish(
     context: &Context,
     unit: &Unit,
@@ -170,7 +173,8 @@ pub(crate) async fn on_loss(
     let unit = fleet.unit_of(app);
     let stored = observe::stored::of_unit(cluster, fleet, &unit).await?;
     let is_lost = !lost::volumes(fleet, &unit, &stored).is_empty();
-    // The plan has announced a refusal, which must hold if the agent renames the outdated volume during the apply.
+    // Decide now: if the plan has announced a refusal, the apply must refuse even if the agent renames the outdated
+    // volume meanwhile.
     Ok(
         if is_lost && fleet.check_not_outdated(&unit, &stored).is_ok() {
             lost::OnLoss::CreateEmpty
@@ -206,7 +210,7 @@ pub(crate) async fn after_destroy(
         if Role::Standby.set_of(volume).is_some() && volume.config.get(DATA_OF) == Some(&unit.key())
         {
             let decision = of_destroy(&fleet, unit, volume, deleted, now);
-            // A copy on an offline member stays, and `status` names it.
+            // A copy on an offline member stays, and `status` reports it.
             has_data |= decision == Disposal::Keep
                 || disposal::execute(fence, volume, &decision).await.is_err();
         }

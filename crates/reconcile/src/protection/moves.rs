@@ -1,4 +1,4 @@
-//! Moves an app or a stack to another member. `domain_protection::moves` makes the decisions.
+//! Moves a unit (an app or a stack) to another member. `domain_protection::moves` makes the decisions.
 //!
 //! Each call may be interrupted at any request. The next call, or the agent, finishes the move or rolls it back.
 
@@ -42,7 +42,7 @@ pub const TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 pub struct Activity<'a> {
     /// A sentence without a full stop.
     pub text: &'a str,
-    /// The phase of a move of data that begins now.
+    /// The phase that begins now, if this is a move of data.
     pub phase: Option<Phase>,
 }
 
@@ -89,7 +89,8 @@ pub async fn run(
     run::with_heartbeat(cluster, moving.boxed()).await
 }
 
-/// Runs a planned move, restore or failover. Fails if the unit has had another record since `fleet` was read.
+/// Runs a planned move, restore or failover. Fails if another move record was written for the unit since `fleet` was
+/// read.
 pub(crate) async fn begin(
     context: &Context,
     record: MoveRecord,
@@ -103,14 +104,15 @@ pub(crate) async fn begin(
         .await
 }
 
-/// Ends an unfinished move of `unit` for a person's process, so that the unit runs and its entries are unlocked.
+/// Finishes or rolls back an unfinished move of `unit`, so that the unit runs and its entries are unlocked. For an
+/// apply or the CLI.
 pub async fn settle(
     context: &Context,
     unit: &Unit,
     on_progress: OnProgress<'_>,
 ) -> Result<(), Error> {
     ignore_rollback(continue_move(context, unit, on_progress).await)?;
-    // Without an agent, nothing else cleans up on a fenced member that an abort or a restore has left.
+    // An abort or a restore may have left data on a fenced member. Clean it up here if there is no agent to do that.
     let fleet = store::known_fleet(&context.cluster).await?;
     if fleet.agent().is_none()
         && fleet
@@ -124,7 +126,7 @@ pub async fn settle(
     Ok(())
 }
 
-/// Treats a move that has ended where it began as a success.
+/// Treats a move or a restore that was rolled back as a success.
 fn ignore_rollback(result: Result<(), Error>) -> Result<(), Error> {
     match result {
         Err(Error::Rollout(
@@ -156,7 +158,7 @@ async fn continue_move(
         };
         let mut mover = Mover::new(context, record, &site.fleet, on_progress);
         match mover.run().boxed().await {
-            // The move has reached its next phase since the read. A person still takes it over.
+            // The move has reached its next phase since our read. An apply or the CLI retries the takeover.
             Err(error)
                 if error.is_overtaken()
                     && context.agent().is_none()
@@ -167,7 +169,7 @@ async fn continue_move(
     }
 }
 
-/// Returns the unit's move, as the caller would take it over.
+/// Returns the record of the unit's unfinished move, updated for a takeover by the caller.
 fn unfinished(context: &Context, unit: &Unit, site: &Site) -> Result<Option<MoveRecord>, Error> {
     let run = context
         .agent()

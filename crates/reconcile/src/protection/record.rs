@@ -1,4 +1,4 @@
-//! Changes the `DataRecord` of a unit.
+//! Updates the `DataRecord` of a unit, which tracks its snapshots, copies and backups in the fleet project.
 
 use domain_fleet::data::{Activity, DataRecord};
 use domain_fleet::store::entry::Kind;
@@ -13,7 +13,8 @@ use crate::error::{Error, StoreError};
 use crate::store::{history, series};
 use crate::{clock, store};
 
-/// Copies, backups, applies and people all write the record, each for a moment.
+/// The maximum number of write attempts. Copies, backups, applies and the CLI all write the record, but each write is
+/// brief.
 const ATTEMPTS: usize = 10;
 
 /// Applies `change` to the latest record, and stores the result. `change` runs again if another process was faster.
@@ -47,9 +48,10 @@ pub(crate) async fn update<T>(
     }
 }
 
-/// Runs `work`, and records whether it has failed. The history gets the first failure in a row, and its end.
+/// Runs `work`, and records whether it has failed. Adds a history event for the first of consecutive failures, and for
+/// the recovery.
 ///
-/// A copy or a backup that another operation has disturbed returns [`StoreError::Disturbed`], and stays due.
+/// A copy or a backup that another operation has interrupted returns [`StoreError::Disturbed`], and stays due.
 pub(super) async fn attempt(
     context: &Context,
     unit: &Unit,

@@ -1,4 +1,5 @@
-//! Deletes rescue volumes and retired volumes for the user. `domain_protection::rescue` decides which may go.
+//! Deletes rescue volumes (which were live before a move, a restore or a failover) and retired volumes at the user's
+//! request. `domain_protection::rescue` decides which may be deleted.
 
 use domain_fleet::store::history::EventKind;
 use domain_fleet::volume_copy::{StoredVolume, is_retired};
@@ -22,7 +23,8 @@ pub async fn plan(cluster: &Cluster, request: &Request) -> Result<Vec<Rescue>, E
         .map_err(|reasons| Error::refused(format!("{}. Nothing was deleted", reasons.join("; "))))
 }
 
-/// Returns the volumes that outages have left on `member` and that may go, and the reason for each that must stay.
+/// Returns the volumes that outages have left on `member` and that may be deleted, and the reason for each one that
+/// must stay.
 pub async fn plan_outage(
     cluster: &Cluster,
     member: &str,
@@ -39,9 +41,9 @@ pub(crate) async fn with_inventory<T>(
     cluster: &Cluster,
     decide: impl FnOnce(&VolumeInventory<'_>) -> T,
 ) -> Result<T, Error> {
-    // This list shows whether there are root disks among the volumes.
+    // Listing the instances first detects whether there are kept root disks to read too.
     observe::list(cluster).await?;
-    // The records come second, because a move is on record before it renames a volume.
+    // Read the volumes before the records, because a move is recorded before it renames a volume.
     let volumes = observe::stored::read(cluster).await?;
     let snapshot = read_basic(cluster).await?;
     let inventory = VolumeInventory {
@@ -52,12 +54,12 @@ pub(crate) async fn with_inventory<T>(
     Ok(decide(&inventory))
 }
 
-/// Returns the names of the snapshots that go with a volume.
+/// Returns the names of the snapshots that would be deleted with a volume.
 pub async fn snapshots(cluster: &Cluster, volume: &StoredVolume) -> Result<Vec<String>, Error> {
     copies::snapshots(cluster, copies::location(volume)).await
 }
 
-/// Plans again, because the person may have taken long to answer, and deletes the volumes.
+/// Deletes the volumes. Plans again first, because the user may have taken a long time to confirm.
 pub async fn delete(context: &Context, request: &Request) -> Result<(), Error> {
     let fence = &Fence::new(context);
     for Rescue { volume, unit, .. } in plan(&context.cluster, request).await? {

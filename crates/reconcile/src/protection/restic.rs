@@ -31,7 +31,7 @@ use crate::rollout::execute;
 use crate::volume::root_disk::archive;
 use crate::{clock, workload};
 
-/// The longest life of a container, even if the process that has started it is killed.
+/// The maximum lifetime of a container. It applies even if the process that has started the container is killed.
 const LIFETIME: Duration = crate::protection::moves::TIMEOUT;
 /// The time that restic gets to delete its lock before its container is killed.
 const GRACE: Duration = Duration::from_secs(10);
@@ -43,7 +43,7 @@ pub(super) struct Container<'a> {
     fence: &'a Fence<'a>,
     site: &'a Site,
     unit: &'a Unit,
-    /// The config key and its value by which the next attempt finds a container that was left behind.
+    /// The config key and value by which the next attempt finds an orphaned container.
     mark: (&'static str, String),
     pub(super) member: String,
     /// `None` leaves the network to the profile `default`.
@@ -61,7 +61,8 @@ pub struct Restic<'a> {
     name: String,
 }
 
-/// Lets a restic that still runs in this container delete its lock. A lock that stays blocks backups for 30 minutes.
+/// Interrupts a restic that still runs in this container, so that it deletes its repository lock. A stale lock blocks
+/// backups for 30 minutes.
 pub(super) async fn interrupt(fence: &Fence<'_>, container: &str) {
     let command = command::plain(restic::interrupt());
     let request = instance::exec(&fence.cluster().project, container, &command);
@@ -84,7 +85,7 @@ pub(super) fn disk(pool: &str, source: &str, path: &str, is_read_only: bool) -> 
 }
 
 impl<'a> Container<'a> {
-    /// Returns a container next to the unit's apps.
+    /// Returns a container that will run on the same member as the unit's apps.
     pub(super) fn new(
         fence: &'a Fence<'a>,
         site: &'a Site,
@@ -203,7 +204,8 @@ impl Restic<'_> {
         self.fence.finish(on(request, member)).await.map(drop)
     }
 
-    /// Deletes the container, and returns `result`. If that fails, the next attempt or the container's time limit does it.
+    /// Deletes the container, and returns `result`. If the deletion fails, the container is removed by the next attempt
+    /// or at the end of its lifetime.
     pub(super) async fn end<T>(self, result: Result<T, Error>) -> Result<T, Error> {
         super::snapshot::log_leftover(
             self.unit,
@@ -258,7 +260,7 @@ impl Restic<'_> {
             .enumerate()
             .map(|(index, disk)| (format!("added{index}"), disk));
         let instance = client.send(instance::get(project, &self.name)).await?;
-        // Incus may first have to shift the owners of all files.
+        // Use a long timeout, because Incus may first have to shift the owners of all files.
         self.fence
             .send(
                 instance::patch_devices(project, &instance, &named.collect(), &BTreeMap::new())

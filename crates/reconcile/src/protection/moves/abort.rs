@@ -1,4 +1,4 @@
-//! Ends a move on the member where it began. `domain_fleet::moves::abort` makes the decisions.
+//! Aborts a move, so that the unit ends up on its original member. `domain_fleet::moves::abort` makes the decisions.
 
 use domain_fleet::moves::MoveRecord;
 use domain_fleet::moves::abort::Abort;
@@ -18,7 +18,7 @@ use crate::store::run;
 use crate::volume::copies;
 use crate::{clock, workload};
 
-/// An unfinished move, as a person's process would take it over.
+/// An unfinished move, with its record updated for a takeover by the CLI.
 pub struct Unfinished {
     pub site: Site,
     pub record: MoveRecord,
@@ -50,7 +50,7 @@ pub async fn plan_abort(cluster: &Cluster, unit: &Unit) -> Result<Option<Unfinis
 /// Executes a plan of [`plan_abort`].
 ///
 /// # Errors
-/// `StoreError::OperationTaken` if the move has gone on since the plan.
+/// `StoreError::OperationTaken` if the move has advanced since the plan.
 pub async fn abort(
     context: &Context,
     planned: Unfinished,
@@ -69,11 +69,12 @@ pub async fn abort(
 }
 
 impl Mover<'_> {
-    /// Clones the old volumes, and stops the new workloads. After an interruption, the move can still go on instead.
+    /// Clones the old volumes, and stops the new workloads. If this is interrupted, the move can still be continued
+    /// instead of aborted.
     async fn prepare(&self, abort: &Abort) -> Result<(), Error> {
         let (fence, site) = (self.fence(), self.site().await?);
         self.record_switch(&site).await?;
-        // The standby may have what the app has written on a new member that is lost.
+        // If the new member is lost, the standby's copies may still have what the app has written there.
         let MoveRecord { unit, copy, .. } = &abort.record;
         if self.record.restore.is_none()
             && site

@@ -77,7 +77,7 @@ impl Mover<'_> {
         Box::pin(protection::record::update(&self.context, unit, note)).await
     }
 
-    /// Reads the site again: a request may have waited for a member that was removed meanwhile.
+    /// Reads the unit's state again, because a request may have blocked on a member that was removed meanwhile.
     async fn site_for_clean_up(&self) -> Result<Site, Error> {
         let site = self.site_with_data().await?;
         self.record.check_clean_up(&site).map_err(Error::refused)?;

@@ -23,7 +23,7 @@ pub async fn movable(
     cluster: &Cluster,
     member: &str,
 ) -> Result<BTreeMap<Unit, BTreeSet<String>>, Error> {
-    // An evacuation asks before each step, so one list first rules the units of other members out.
+    // An evacuation calls this before each step, so first rule out the units of other members with a single list.
     let snapshot = retry_transient(|| snapshot::read_basic(cluster)).await?;
     let mut units = Unit::with_data(&snapshot.fleet);
     if units.is_empty() {
@@ -69,7 +69,7 @@ async fn leaving(
     });
     let leaves = match departure {
         Departure::Stays => false,
-        // An unfinished move fails each dry run, until `away_from` has ended it.
+        // Skip the dry run during an unfinished move: it would fail until `away_from` has ended that move.
         Departure::IfPossible if !site.fleet.moves.contains_key(&unit) => {
             obstacles_to_leaving(cluster, &unit, member)
                 .await?

@@ -1,4 +1,5 @@
-//! Moves units back to their home. `domain_protection::moves::home` says which units are away.
+//! Moves units back to their home: the member that they had before a failover, an evacuation or a reboot.
+//! `domain_protection::moves::home` says which units are away.
 
 use domain_fleet::unit::Unit;
 use domain_protection::moves::home::{WayHome, ways};
@@ -12,13 +13,13 @@ use crate::error::Error;
 use crate::protection::record;
 use crate::snapshot::read_basic;
 
-/// Returns the way home of all units that are away, or `only` that of one.
+/// Returns the moves that bring all displaced units home. With `only`, returns just those of that unit.
 pub async fn read(cluster: &Cluster, only: Option<&Unit>) -> Result<Vec<WayHome>, Error> {
     let snapshot = retry_transient(|| read_basic(cluster)).await?;
     Ok(ways(&snapshot.view(&cluster.project), only))
 }
 
-/// Makes the moves one after the other, and returns those that have failed. A failure doesn't end the others.
+/// Runs the moves one after the other, and returns those that have failed. A failure doesn't stop the others.
 pub async fn run<'a>(
     context: &Context,
     ways: &'a [WayHome],
@@ -41,7 +42,7 @@ async fn run_one(
     if context.deadline.is_expired() {
         return Err(Error::refused("the command was stopped".to_owned()));
     }
-    // Somebody may have moved the unit, or declared its member, since the person has read the plan.
+    // Somebody may have moved the unit, or declared its member, since the user has read the plan.
     let current = read(&context.cluster, Some(&way.request.unit)).await?;
     let Some(current) = current.into_iter().find(|one| one.request == way.request) else {
         return Err(Error::refused(
@@ -55,7 +56,8 @@ async fn run_one(
     Ok(())
 }
 
-/// Forgets the home of a unit, or of one `replica`, because a person has chosen its present member. Returns whether it had one.
+/// Forgets the home of a unit, or of one `replica`, because the user has chosen its present member. Returns whether it
+/// had a home.
 pub async fn forget(context: &Context, unit: &Unit, replica: Option<&str>) -> Result<bool, Error> {
     Box::pin(record::update(context, unit, |record| {
         let count = record.homes.len();

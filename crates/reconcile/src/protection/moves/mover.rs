@@ -1,4 +1,5 @@
-//! The loop of a move of data: stores the record, does the work of its phase, and lets `domain` choose the next phase.
+//! The state machine of a move of data. Each iteration stores the move's record, does the work of the current phase,
+//! and lets `domain` choose the next phase.
 
 use core::time::Duration;
 
@@ -18,18 +19,18 @@ use crate::context::fence::Fence;
 use crate::error::{Error, RolloutError};
 use crate::store::{Fleet, history, series};
 
-/// The time limit of a phase that brings stopped apps up again. Neither Ctrl-C nor the caller's time limit ends it.
+/// The timeout of a phase that restarts stopped apps. Neither Ctrl-C nor the caller's deadline interrupts such a phase.
 const START_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
-/// A phase reads the cluster again if the last read of the phase before it is older than this.
+/// A phase reuses the previous phase's last read of the cluster, unless that is older than this.
 const MAX_SITE_AGE: Duration = Duration::from_secs(2);
 
 pub(super) struct Mover<'a> {
     pub(super) context: Context,
     pub(super) record: MoveRecord,
-    /// The standby's copies, while the move refreshes them instead of its own.
+    /// The standby's copies, if the move has borrowed them: it then refreshes those instead of copies of its own.
     pub(super) loan: Option<StandbyLoan>,
-    /// The state that the last phase has checked at its end.
+    /// The cluster state that the previous phase has validated at its end.
     pub(super) checked: Option<Site>,
     latest: RevisionName,
     is_stopped: bool,
@@ -37,7 +38,7 @@ pub(super) struct Mover<'a> {
 }
 
 impl<'a> Mover<'a> {
-    /// The record follows the unit's latest one in `fleet`.
+    /// Creates a mover that stores `record` as the successor of the unit's latest record in `fleet`.
     pub(super) fn new(
         context: &Context,
         record: MoveRecord,

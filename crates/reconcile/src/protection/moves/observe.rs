@@ -1,4 +1,4 @@
-//! Reads the state that a move needs, and makes its dry run.
+//! Reads the cluster state that a move needs (the `Site`), and plans a move as a dry run.
 
 use std::collections::BTreeSet;
 
@@ -42,7 +42,8 @@ pub(crate) async fn site_with(
 
 async fn read(cluster: &Cluster, unit: &Unit, further: Further<'_>) -> Result<Site, Error> {
     let (snapshot, facts) = tokio::try_join!(snapshot::read_basic(cluster), facts::known(cluster))?;
-    // The volumes come last. The list of instances waits for a dead member, whose removal meanwhile drops its volumes.
+    // Read the volumes last. Listing the instances can block on a dead member, and removing that member meanwhile drops
+    // its volumes.
     let scope = VolumeScope::of_unit(&snapshot.fleet, &cluster.project, unit);
     let volumes = match further {
         Further::None => volume_list::within(cluster, &scope).await?,

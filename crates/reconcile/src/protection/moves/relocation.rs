@@ -1,4 +1,4 @@
-//! Moves workloads without local data, in the rollout of a new revision.
+//! Moves workloads that have no local data, by rolling out a new revision that places them on the target member.
 
 use domain_fleet::moves::method::Method;
 use domain_fleet::store::entry::Entry;

@@ -1,4 +1,4 @@
-//! The phases in which a restore or a failover differs from a move.
+//! The phases in which a restore or a failover differs from a move. All three use the same state machine.
 
 use domain_fleet::moves::restore::Restore;
 use domain_fleet::volume_copy::{DATA_OF, Role};

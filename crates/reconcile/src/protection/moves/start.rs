@@ -25,17 +25,17 @@ use crate::protection::moves::RolloutError;
 use crate::rollout::resume::resume_with_known_facts;
 use crate::{observe, store};
 
-/// The longest pause between two looks at a starting app. One slow list must not delay the next app for long.
+/// The longest polling interval for a starting app, so that one slow list request doesn't delay the next app for long.
 const MAX_PAUSE: Duration = PROBE_INTERVAL.saturating_mul(5);
 
-/// The rollouts of a move take the pools, networks and profiles from a read that is at most this old.
+/// The maximum age of the cached pools, networks and profiles that the rollouts of a move use.
 const MAX_FACTS_AGE: Duration = Duration::from_secs(10);
 
-/// How often a person's process begins the rollout of an app while another process writes its records.
+/// How many times an apply or the CLI tries to roll out an app while another process is writing the app's records.
 const ATTEMPTS: usize = 10;
 
 impl Mover<'_> {
-    /// Starts the apps. Pauses the move if they have lost their volumes, before or meanwhile.
+    /// Starts the apps. Pauses the move if they have lost their volumes, before or during the start.
     pub(super) async fn start(&self, checked: Option<Site>) -> Result<(), Error> {
         let site = self.with_data(self.site_unless(checked).await?)?;
         let started = self.start_apps(&site).await;
@@ -47,7 +47,7 @@ impl Mover<'_> {
         })
     }
 
-    /// Reads the site, and fails if only the old volumes still have the data.
+    /// Reads the unit's state, and fails if only the old volumes still have the data.
     pub(super) async fn site_with_data(&self) -> Result<Site, Error> {
         self.with_data(self.site().await?)
     }
@@ -59,7 +59,7 @@ impl Mover<'_> {
         Ok(site)
     }
 
-    /// Starts each app once the app before it is healthy, because it may need that app.
+    /// Starts each app once the previous app is healthy, because it may depend on that app.
     async fn start_apps(&self, site: &Site) -> Result<(), Error> {
         let (cluster, fleet) = (&self.context.cluster, &site.fleet);
         let starter = self.record.starter(site);
@@ -97,8 +97,9 @@ impl Mover<'_> {
             .collect()
     }
 
-    /// Starts an app. The process from which a person has taken the move may still roll it out, and win a record. That
-    /// process ends at the first record that it loses, so the owner of the move tries again.
+    /// Starts an app, with retries. If the user has taken over the move, the previous process may still be rolling the
+    /// app out, and may write a rollout record first. That process stops at the first write that it loses, so the new
+    /// owner retries.
     async fn take_over_app(&self, app: &str, starter: Starter) -> Result<(), Error> {
         for _ in 1..ATTEMPTS {
             match Box::pin(self.start_app(app, starter)).await {
@@ -147,12 +148,13 @@ impl Mover<'_> {
         Ok(())
     }
 
-    /// Waits until a workload of `app` on the member with the live data has passed a health check, or keeps exiting. In
-    /// that case it may need an app that starts after it.
+    /// Waits until a workload of `app` on the member with the live data has passed a health check, or keeps exiting. A
+    /// workload that keeps exiting may depend on an app that starts after it.
     async fn until_healthy(&self, app: &str) {
         let mut starts = BTreeSet::new();
         let mut pause = PROBE_INTERVAL;
-        // An old workload and the first start account for two start times.
+        // An old workload and the first start account for two start times. A third means that the workload has
+        // restarted.
         while starts.len() <= 2 {
             sleep(pause).await;
             pause = PROBE_INTERVAL;
@@ -169,11 +171,11 @@ impl Mover<'_> {
             {
                 return;
             }
-            // The next app waits, so don't add a whole interval to that of the health check.
+            // Poll faster, because the next app is waiting and the health check has its own interval already.
             if workloads.iter().any(|one| one.status == Status::Running) {
                 pause = PROBE_INTERVAL / 4;
             }
-            // Leave a busy Incus time for the rollout.
+            // Poll less often if Incus is slow, to leave it time for the rollout.
             pause = (listing.latency * 2).clamp(pause, MAX_PAUSE);
             starts.extend(workloads.into_iter().map(|one| one.started_at));
         }

@@ -27,7 +27,7 @@ impl Mover<'_> {
             return Box::pin(self.fetch(restore)).await;
         }
         if self.record.copy.rounds == 0 {
-            // The stop then doesn't cover the download.
+            // Preload the images now, so that their download doesn't add to the downtime.
             image::preload(
                 &self.fence(),
                 &self.site().await?,
@@ -38,7 +38,7 @@ impl Mover<'_> {
             self.loan = Box::pin(loan::borrow(&self.fence(), &self.record)).await?;
         }
         match self.run_round().await {
-            // Each further refresh of the standby's copies would fail too.
+            // Stop using the standby's copies, because every further refresh of them would fail too.
             Err(Error::Incus(error)) if error.lacks_parent_snapshot() && self.loan.is_some() => {
                 self.loan = None;
                 self.run_round().await
@@ -56,7 +56,7 @@ impl Mover<'_> {
         if let Some(restore) = &self.record.restore {
             return Box::pin(self.give_way(restore)).await;
         }
-        // A move back must not use the loan.
+        // Take the loan, so that a move back to the old member can't use the standby's copies.
         let loan = self.loan.take();
         let (fence, round) = (self.fence(), self.record.next_round(loan.as_ref()));
         let site = self.site().await?;
@@ -92,8 +92,8 @@ impl Mover<'_> {
         Ok(())
     }
 
-    /// Records the stop as the step of a rollout, so that the agent may undo it. Then stops the workload, and detaches its
-    /// volumes, so that a start by hand writes nothing to them.
+    /// Records the stop as the step of a rollout, so that the agent may undo it. Then stops the workload, and detaches
+    /// its volumes, so that a manual start can't write to them.
     pub(super) async fn stop(
         &self,
         site: &Site,
@@ -148,7 +148,8 @@ impl Mover<'_> {
             copies_at_risk(data, &self.record, site)
         })
         .await?;
-        // A fault of the standby's member must not keep the app down. The next round renames what is left.
+        // Only log a failure, because a fault on the standby's member must not keep the app down. The next copy round
+        // renames what is left.
         let rename = |one| copies::rename(&fence, one);
         log_leftover(unit, all(renames.iter().map(rename).collect()).await);
         Ok(())
@@ -185,13 +186,14 @@ impl Mover<'_> {
             all(deletions).await?;
             return renaming.await;
         }
-        // The stop has detached the volumes. No new workload starts before this phase has ended.
+        // Delete and rename concurrently. That is safe, because the stop has detached the volumes, and no new workload
+        // starts before this phase has ended.
         let (deleted, renamed) = tokio::join!(all(deletions), renaming);
         deleted.and(renamed)
     }
 }
 
-/// Runs the changes concurrently. Each one runs to its end, so that a retry overlaps none of them.
+/// Runs the changes concurrently. Waits for all of them even after a failure, so that a retry overlaps none of them.
 async fn all<T>(changes: Vec<impl Future<Output = Result<T, Error>>>) -> Result<(), Error> {
     let mut results = join_all(changes).await.into_iter();
     results.try_for_each(|result| result.map(drop))

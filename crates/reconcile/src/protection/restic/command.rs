@@ -16,7 +16,7 @@ use crate::clock;
 use crate::cluster::Cluster;
 use crate::error::{Error, RolloutError};
 
-/// The limit for restic's list of backups, which has about 1 KiB for each.
+/// The maximum size of restic's output. Its list of backups has about 1 KiB per backup.
 const MAX_OUTPUT: usize = 32 << 20;
 const QUOTED_LINES: usize = 3;
 
@@ -44,7 +44,7 @@ impl Restic<'_> {
         .map(drop)
     }
 
-    /// Runs another program of the image. Its exit code is no error.
+    /// Runs another program of the image. A non-zero exit code is not an error.
     pub(crate) async fn run_tool(&self, words: restic::Command) -> Result<ExecOutcome, Error> {
         let Cluster {
             client, project, ..
@@ -114,7 +114,7 @@ impl Restic<'_> {
         }
     }
 
-    /// Like [`list`](Self::list). A missing repository is empty, unless it `has_existed`.
+    /// Like [`list`](Self::list), but treats a missing repository as empty. If it `has_existed`, fails instead.
     pub(crate) async fn list_existing(
         &self,
         unit: Option<&Unit>,

@@ -1,4 +1,5 @@
-//! Starts restic's container with the share of the repository, and says why if the member can't mount it.
+//! Starts restic's container with the network share that holds the repository, and explains the cause if the member
+//! can't mount it.
 
 use domain_spec::app::Kind;
 use domain_spec::app::oci::raw_lxc;

@@ -13,7 +13,8 @@ use sha2::{Digest as _, Sha256};
 
 use super::image::ImageName;
 
-/// A device refuses a spec with a field of a later version, and so leaves the app alone.
+/// The spec of an app on a device. A device refuses a spec with a field that only a later version knows, and leaves
+/// that app unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AppSpec {
@@ -21,7 +22,8 @@ pub struct AppSpec {
     pub containers: BTreeMap<String, Container>,
 }
 
-/// A new field must be skipped while it is unset. Otherwise it changes every [`Container::hash`].
+/// One container of an app. When you add a field, skip it in serialization while it is unset. Otherwise it changes
+/// every [`Container::hash`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Container {
@@ -141,7 +143,7 @@ impl AppSpec {
 }
 
 impl Container {
-    /// Identifies all that Podman gets. The health check is left out, so a change of it restarts nothing.
+    /// Hashes everything that is passed to Podman. The health check is left out, so changing it restarts nothing.
     pub fn hash(&self) -> String {
         let Self {
             image,
@@ -196,7 +198,7 @@ impl Container {
             .collect()
     }
 
-    /// Returns the port of the device that leads to this TCP port of the container.
+    /// Returns the device's port that forwards to this TCP port of the container.
     pub fn published(&self, target: u16) -> Option<u16> {
         let mut ports = self.ports.iter();
         Some(

@@ -1,4 +1,5 @@
-//! Stamps the documents, and finds the records that are older than what a device knows.
+//! Computes the stamps (record versions) in each device's document, and finds stale records: those that are older than
+//! what a device has already accepted.
 
 use std::collections::BTreeMap;
 
@@ -40,7 +41,8 @@ impl Inventory {
         let Some(record) = self.header(subject) else {
             return previous;
         };
-        // A record that an apply has written after the refusal must win, whatever the server's clock shows.
+        // A record that an apply wrote after the device's refusal must count as newer, whatever the server's clock
+        // shows.
         let earlier = self
             .statuses
             .get(device)
@@ -51,14 +53,14 @@ impl Inventory {
         )
     }
 
-    /// Returns the device's stamp of the subject, if the record is older.
+    /// Returns the stamp that the device knows for `subject`, if the server's record is older than that.
     fn newer_stamp(&self, device: &str, subject: Subject<'_>) -> Option<Stamp> {
         subject
             .refusal(self.status(device)?)
             .filter(|known| self.stamp(device, subject).at < known.at)
     }
 
-    /// Returns the apps whose records are too old, each with the newest stamp of all devices.
+    /// Returns the apps whose records are stale, each with the newest stamp that any device knows.
     pub(crate) fn stale_apps(&self) -> BTreeMap<&str, Stamp> {
         let mut stale = Vec::new();
         for (device, status) in &self.statuses {
@@ -74,8 +76,8 @@ impl Inventory {
         stale.into_iter().collect()
     }
 
-    /// Whether a device refuses a record. A change then publishes a second time, because a server without data learns only
-    /// from the refusal which apps the device must remove.
+    /// Whether any device refuses a record. If so, a change publishes the documents a second time, because a server
+    /// that has lost its data learns only from the refusal which apps the device must remove.
     pub fn has_refusals(&self) -> bool {
         self.statuses
             .values()
@@ -102,7 +104,8 @@ impl Inventory {
                 .is_some_and(|record| record.value().is_some())
     }
 
-    /// Returns the destroyed records that a backup has brought back, each with its sequence. Every change deletes them.
+    /// Returns the destroyed records that restoring a backup has brought back, each with its sequence. Every change
+    /// deletes them again.
     pub fn revived(&self) -> Vec<(Subject<'_>, u64)> {
         let apps = self
             .stale_apps()

@@ -1,5 +1,5 @@
-//! The age of each record behind a document. A new document can hold old records after the server was restored from a
-//! backup, so the document's own revision isn't enough.
+//! Stamps: the version of each record from which a device's document was built. The document's own revision isn't
+//! enough, because a new document can hold old records after the server was restored from a backup.
 
 use core::time::Duration;
 use std::borrow::Cow;
@@ -13,7 +13,7 @@ use super::document::{Content, Document, Revision, Stored};
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Stamp {
-    /// The time of the record. It also grows if the server's clock goes back.
+    /// The time of the record. It keeps increasing even if the server's clock goes back.
     pub at: Moment,
     pub record: Option<Revision>,
     pub is_deleted: bool,
@@ -25,7 +25,7 @@ pub struct Stamps {
     pub device: Stamp,
     /// Includes the removed apps.
     pub apps: BTreeMap<String, Stamp>,
-    /// The time of all other apps.
+    /// The time that applies to every app that `apps` doesn't list.
     pub floor: Moment,
 }
 
@@ -43,7 +43,7 @@ impl Stamp {
         let at = match self.record {
             _ if record.is_unreadable() => return self,
             Some(known) if known == revision => return self,
-            // Only the bucket of the records was restored.
+            // The record is older than in the last document, so only the records' bucket was restored from a backup.
             Some(known) if revision.precedes(known) => revision.stored_at,
             _ => {
                 let last = self.at.max(refused.unwrap_or_default().at);

@@ -1,4 +1,5 @@
-//! The one document that a device writes. Readers ignore unknown fields, so later versions can add some.
+//! The status of a device, which is the only document that it writes to the NATS server. Readers ignore unknown fields,
+//! so later versions can add some.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,12 +18,12 @@ pub struct Status {
     /// The version of `homelab-device`.
     pub version: String,
     pub architecture: String,
-    /// The document that this status answers.
+    /// The revision of the document that this status refers to.
     pub revision: Option<Revision>,
     pub apps: BTreeMap<String, Report>,
-    /// The upgrade that the document asks for. Its revision is the attempt.
+    /// The state of the agent upgrade that the document requests. Its `revision` is the upgrade's `attempt`.
     pub agent: Option<Report>,
-    /// What is wrong apart from the apps.
+    /// The problems that concern no single app.
     pub problems: Vec<String>,
     pub refused: Refused,
     pub undeclared_volumes: Vec<UndeclaredVolume>,
@@ -39,7 +40,7 @@ pub struct Report {
     pub condition: Condition,
 }
 
-/// The order is that of [`Phase`], so the maximum is the worst condition.
+/// The state of an app or of an agent upgrade. Conditions sort by [`Phase`], so the maximum is the worst one.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Condition {
     pub phase: Phase,

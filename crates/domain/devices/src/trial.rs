@@ -1,4 +1,5 @@
-//! Turns the observations of one container into its phase, and says when to start it again.
+//! Tracks the health of one container on a device: derives its phase from the observations, and decides when to restart
+//! it. A trial is the time for which a started container must stay healthy before it counts as serving.
 
 use domain_spec::app::Health;
 use domain_spec::value::moment::Moment;
@@ -20,7 +21,7 @@ pub(crate) struct Trial {
     healthy_since: Option<Moment>,
     has_passed: bool,
     misses: u32,
-    /// Why the health check has failed for too long.
+    /// The error of a health check that has failed for too long.
     unhealthy: Option<String>,
     /// The exits since the container last passed its trial.
     exits: Option<Retry>,
@@ -29,7 +30,8 @@ pub(crate) struct Trial {
 }
 
 impl Trial {
-    /// `check` is the result of the health check of a running container, and the last output of any other.
+    /// Records an observation. For a running container, `check` is the result of its health check. For any other, its
+    /// error holds the last output.
     pub(crate) fn observe(
         &mut self,
         container: &Observed,
@@ -113,7 +115,7 @@ impl Trial {
         Some(self.exits.as_ref().filter(|_| self.is_down)?.next_at)
     }
 
-    /// Whether the phase may change soon, so that the device should look again quickly.
+    /// Whether the phase may change soon, so that the device should poll more often.
     pub(crate) fn is_undecided(&self) -> bool {
         !self.has_passed
             && !self.is_down

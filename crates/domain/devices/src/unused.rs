@@ -1,4 +1,5 @@
-//! Finds the data of undeclared VOLUMEs that a change has left behind. A plan can't know of it.
+//! Finds orphaned Podman volumes on a device: they hold the data of an image's undeclared `VOLUME`, and a change has
+//! left them unmounted. A plan can't know about them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +16,8 @@ pub struct UnusedVolume {
     pub name: String,
 }
 
-/// `dangling` has the volumes that no container mounts, each with the name of the volume that has its data.
+/// Returns the unused volumes of serving apps. `dangling` maps each volume that no container mounts to the volume that
+/// holds its data.
 pub fn find(
     dangling: &BTreeMap<String, String>,
     apps: &BTreeMap<String, Report>,

@@ -1,5 +1,6 @@
-//! The upgrade of a device's agent. The agent downloads the program and asks the updater, which root owns. The updater
-//! checks the program, and records each decision before it stops, switches and starts the service.
+//! The upgrade of a device's agent. The agent downloads the new program and sends a request to the updater, a program
+//! that root owns. The updater validates the new program, and records each decision before it stops, switches and
+//! starts the service.
 
 use core::time::Duration;
 
@@ -12,10 +13,10 @@ use super::status::Condition;
 /// How long a new agent may take to reach NATS and Podman.
 pub const READY_DEADLINE: Duration = Duration::from_secs(90);
 
-/// The file in an [`AgentImage`].
+/// The name of the program file in an [`AgentImage`].
 pub const PROGRAM: &str = "homelab-device";
 
-/// The limit of that file.
+/// The size limit of the program file.
 pub const MAX_PROGRAM_BYTES: usize = 256 << 20;
 
 /// The values of `e_machine` in an ELF header.
@@ -30,11 +31,11 @@ const MACHINES: [(u16, &str); 5] = [
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Upgrade {
     pub image: AgentImage,
-    /// The revision of the device's record. A failed upgrade is repeated only with another one.
+    /// The revision of the device's record. A failed upgrade is retried only when this changes.
     pub attempt: u64,
 }
 
-/// The updater's file. The agent can only read it.
+/// The updater's state file. The agent can only read it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct UpgradeRecord {
@@ -87,7 +88,8 @@ impl UpgradeRecord {
     }
 }
 
-/// Refuses a program whose ELF header names another architecture. With an emulator installed, it would even run.
+/// Refuses a program whose ELF header names another architecture. Just running it wouldn't reveal that if an emulator
+/// is installed.
 pub fn check_architecture(program: &[u8], own: &str) -> Result<(), String> {
     let Some(&[low, high]) = program
         .get(18..20)

@@ -21,7 +21,7 @@ pub struct Volume {
     /// The name in Podman.
     pub name: String,
     pub path: String,
-    /// The declared owner, which an existing volume gets too.
+    /// The declared owner. It is applied to an existing volume too.
     pub owner: Option<Owner>,
     /// The owner of a new volume. Without one, Podman copies the owner of the image's folder.
     pub initial_owner: Option<Owner>,
@@ -35,7 +35,8 @@ pub struct UndeclaredVolume {
     pub path: String,
 }
 
-/// No two names collide, because the names of apps, containers and volumes have no underscore.
+/// Returns the Podman name of a declared volume. Names can't collide, because the names of apps, containers and volumes
+/// have no underscore.
 pub fn declared_name(app: &str, volume: &str) -> String {
     format!("homelab_{app}_{volume}")
 }
@@ -44,7 +45,8 @@ pub fn undeclared_name(app: &str, container: &str, path: &str) -> String {
     format!("homelab_{app}_{container}_{:08x}", stable_hash(path))
 }
 
-/// Whether a new volume at the same path continues with this one's data. That includes the random names of version 0.2.
+/// Whether a new volume at the same path inherits this volume's data. That applies to undeclared volumes, including the
+/// randomly named ones of version 0.2.
 pub fn is_inherited(name: &str) -> bool {
     name.split('_').count() != 3
 }
@@ -88,7 +90,7 @@ pub fn of_container(app: &str, spec: &AppSpec, name: &str, image: &ImageInfo) ->
         .collect()
 }
 
-/// Returns where containers declare different owners or files for a volume that they share.
+/// Returns a message for each case in which containers declare different owners or files for a volume that they share.
 pub fn conflicts(spec: &AppSpec) -> Vec<String> {
     let (mut problems, mut owners, mut files) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
     for (name, container) in &spec.containers {
@@ -124,7 +126,7 @@ pub fn conflicts(spec: &AppSpec) -> Vec<String> {
     problems
 }
 
-/// Returns the undeclared volumes of the containers that are as declared.
+/// Returns the undeclared volumes of the containers that match their current declaration.
 pub fn undeclared(desired: &Desired, observed: &[Observed]) -> Vec<UndeclaredVolume> {
     let of_container = |one: &Observed| {
         let app = one.app.as_ref()?;
@@ -143,8 +145,8 @@ pub fn undeclared(desired: &Desired, observed: &[Observed]) -> Vec<UndeclaredVol
 }
 
 impl Volume {
-    /// Mounts the volume `data` in place of this one. Returns a mount for this one, which keeps `podman volume prune` from
-    /// deleting the way to the data.
+    /// Mounts the volume `data` in place of this one. Returns an extra mount for the original volume, which points to
+    /// the data, so that `podman volume prune` doesn't delete it.
     pub fn redirect(&mut self, data: String) -> Option<Self> {
         let name = std::mem::replace(&mut self.name, data);
         (name != self.name).then(|| Self {
@@ -188,8 +190,8 @@ impl Container {
             .collect()
     }
 
-    /// Groups the paths of the files by the nearest mount point. Podman writes an archive into one file system, and a
-    /// mount would hide the files beneath it.
+    /// Groups the paths of the files by their nearest mount point. Podman extracts an archive into a single file
+    /// system, and a mount would hide the files written beneath it.
     pub fn files_by_mount_point<'a>(
         &'a self,
         volumes: &'a [Volume],

@@ -1,4 +1,5 @@
-//! Which devices an apply waits for, and when it has its answer.
+//! Decides which devices an apply waits for, and whether each has applied the change, has failed, or is still working
+//! on it.
 
 use super::document::{Document, Stored, entry_revision};
 use super::inventory::Inventory;
@@ -16,7 +17,7 @@ pub enum Subject<'a> {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Verdict {
-    /// With the device's last error, if it has one.
+    /// The device is not done yet. Holds its last error, if any.
     Waiting(Option<String>),
     Reached,
     Failed(String),
@@ -54,7 +55,8 @@ impl<'a> Subject<'a> {
         })
     }
 
-    /// `before` is the status of a changed device before its change.
+    /// Returns how far `device` has come with the change. If the device itself was changed, `before` is its status
+    /// before that change.
     pub fn verdict(self, fleet: &Inventory, device: &str, before: Option<&Status>) -> Verdict {
         let (Some(stored), Some(status)) = (fleet.documents.get(device), fleet.status(device))
         else {
@@ -110,8 +112,8 @@ impl<'a> Subject<'a> {
     }
 }
 
-/// Returns the apps that a change of the device brings or removes. Another app may fail already, and its correction may
-/// come later in the same apply.
+/// Returns the apps that a change of the device adds or removes. The apply ignores the others: one may be failing
+/// already, and its fix may come later in the same apply.
 fn changed_apps<'a>(
     document: &'a Document,
     before: Option<&Status>,
@@ -125,7 +127,8 @@ fn changed_apps<'a>(
     brought.map(|(app, _)| app).chain(&document.removed)
 }
 
-/// Returns `None` if the app is gone, or if another resource must wait for it.
+/// Returns the app's condition on the device. Returns `None` if the app is gone, or if waiting for it is up to another
+/// resource.
 fn condition(app: &str, stored: &Stored<Document>, status: &Status) -> Option<Condition> {
     let (wanted, report) = (
         stored.value()?.apps.get(app).map(entry_revision),

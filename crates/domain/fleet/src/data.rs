@@ -1,4 +1,6 @@
-//! The record of a unit's data, the profile `data.<unit>.r<N>`. It outlives the unit, as its volumes do.
+//! The record of a unit's data: its restore points, standby copies, backups and their failures. A unit is an app, or a
+//! stack with its apps. The record is stored in the profile `data.<unit>.r<N>`, and outlives the unit, as its volumes
+//! do.
 
 pub mod backup;
 mod home;
@@ -31,7 +33,7 @@ use standby::StandbyState;
 
 const FIRST_RETRY: Duration = Duration::from_secs(15);
 const MAX_RETRY: Duration = Duration::from_secs(15 * 60);
-/// How long a member that has returned may need until it works.
+/// How long a member may take to work normally after it comes back online.
 const RETURN_TIME: Duration = Duration::from_secs(2 * 60);
 
 /// Instance names, by app.
@@ -45,9 +47,10 @@ pub struct DataRecord {
     /// The snapshots that are being taken, copied or cloned.
     pub pending: BTreeMap<PointKind, String>,
     pub freeze: Option<Freeze>,
-    /// The last freeze that another process has had to end, and when. Its requests may still arrive.
+    /// The last freeze that another process had to end for its holder, and when. The holder's freeze requests may still
+    /// arrive.
     pub abandoned_freeze: Option<(Freeze, Moment)>,
-    /// When the last freeze has ended, and its length in seconds, if it was too long.
+    /// The end time of the last freeze and its length in seconds, if it lasted too long.
     pub long_freeze: Option<(Moment, u64)>,
     /// The names of the volumes that have been given a data id.
     pub identified: BTreeSet<String>,
@@ -58,24 +61,25 @@ pub struct DataRecord {
     pub standby: Option<StandbyState>,
     /// The id of an abandoned set of copies that has no good snapshot.
     pub incomplete_set: Option<String>,
-    /// The time of the last restore or failover. Earlier copies hold the data that it has replaced.
+    /// The time of the last restore or failover. Copies from before that time hold the data that it replaced.
     pub switched_at: Option<Moment>,
     /// The id of that restore or failover.
     pub switched_to: Option<String>,
-    /// The members that restores and failovers have taken the data from, and the member that the last one has taken it to.
+    /// The members from which restores and failovers have moved the data, and the member to which the last one moved
+    /// it.
     pub relocated: Option<(BTreeSet<String>, String)>,
     /// The member that each replica had before a failover, an evacuation or a reboot, by the key of its place. A stack
     /// has only the first place.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub homes: BTreeMap<String, String>,
     pub backup: BackupState,
-    /// The `volatile.uuid` of each workload that Incus doesn't start at a boot, by name. A workload is added after its
-    /// autostart is off, and removed before that comes back.
+    /// The `volatile.uuid` of each workload whose Incus autostart is off, by name. A workload is added after its
+    /// autostart is turned off, and removed before it is turned on again.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub autostart_off: BTreeMap<String, String>,
     pub failures: BTreeMap<Activity, Failure>,
     pub stale: Vec<Stale>,
-    /// The digest of the image that a restore has left, by app.
+    /// The digest of the image that a restore has moved each app away from, by app.
     pub refused_images: BTreeMap<String, String>,
     #[serde(flatten)]
     pub unknown: UnknownFields,
@@ -88,7 +92,8 @@ impl Record for DataRecord {
     type Subject = Unit;
 }
 
-/// The lock of the process that freezes the workloads. Another process thaws them if `counter` stops rising.
+/// The lock of the process that freezes the workloads for a snapshot. `counter` is its heartbeat: if it stops rising,
+/// another process thaws them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Freeze {
     pub holder: String,
@@ -96,7 +101,7 @@ pub struct Freeze {
     pub workloads: Workloads,
 }
 
-/// What a failover has left on a fenced member.
+/// The outdated volumes and workloads that a failover has left on a fenced member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stale {
     /// The id in the names of the rescue volumes.
@@ -134,13 +139,13 @@ pub struct Failure {
     pub since: Moment,
     pub at: Moment,
     pub attempts: u32,
-    /// The unit's revision at that time. After an apply, the agent tries again at once.
+    /// The unit's revision at the time of the failure. If an apply changes it, the agent retries at once.
     pub revision: u64,
 }
 
 impl Failure {
-    /// `returned_at` is when a member has last returned. Its outage may have caused the earlier failures, so they no
-    /// longer lengthen the delay.
+    /// Returns when to retry, with exponential backoff. `returned_at` is when a member last came back online. Its
+    /// outage may have caused the earlier failures, so they don't lengthen the delay.
     pub fn retry_at(&self, every: Duration, returned_at: Option<Moment>) -> Moment {
         let is_of_outage = returned_at.is_some_and(|at| self.at < at.plus(RETURN_TIME));
         let attempts = if is_of_outage { 1 } else { self.attempts };
@@ -158,8 +163,8 @@ impl DataRecord {
             .filter(move |point| point.kind == kind)
     }
 
-    /// Whether a copy or a backup was made after the last restore or failover. Its id on a volume proves that, and so
-    /// does a higher counter than that of the replaced volumes, whatever the clocks have said.
+    /// Whether a copy or a backup was made after the last restore or failover. Two things prove that regardless of the
+    /// clocks: one of its volumes has the id of that restore, or a higher counter than the volume that was replaced.
     pub fn is_after_switch(&self, point: &Point) -> bool {
         let rescue = self
             .newest(PointKind::Rescue)
@@ -202,7 +207,7 @@ impl DataRecord {
         self.pending.remove(&kind);
     }
 
-    /// Forgets what a destroy has ended. `has_data` says whether the live volumes still exist.
+    /// Clears the state that is obsolete after a destroy. `has_data` says whether the live volumes still exist.
     pub fn after_destroy(&mut self, has_data: bool) {
         if !has_data {
             self.points
@@ -235,7 +240,8 @@ impl DataRecord {
         self.abandon(activity);
     }
 
-    /// Notes that an activity has ended without a result. Its round no longer keeps others from deleting snapshots.
+    /// Records that an activity has ended without a result. The pending snapshot of an abandoned copy may then be
+    /// deleted.
     pub fn abandon(&mut self, activity: Activity) {
         self.pending
             .retain(|kind, _| activity != Activity::Copy || *kind != PointKind::Copy);
@@ -262,7 +268,8 @@ impl Fleet {
             .filter_map(|app| self.apps.get(&app)?.entry.as_ref()?.created)
     }
 
-    /// Tells the rollout record of each app which of its workloads are frozen or abandoned, and where.
+    /// Marks the frozen and the abandoned workloads in each app's rollout record, and notes the members on which a
+    /// failover has left outdated data.
     pub(crate) fn mark_workloads(&mut self) {
         for (unit, (_, record)) in &self.data {
             for stale in &record.stale {

@@ -1,4 +1,4 @@
-//! Decides whether a backup may be made, and remembers the state of the repository.
+//! Tracks the state of a unit's restic repository, and decides whether a backup may be made.
 
 pub mod stored;
 
@@ -17,20 +17,21 @@ use stored::StoredBackup;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
-/// What is known about the declared repository.
+/// The state of the declared repository.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct BackupState {
     pub repository: String,
-    /// Whether the repository has been opened. If it is missing later, `restic init` would hide the loss.
+    /// Whether the repository was ever opened. If it is missing after that, it was lost, and `restic init` would hide
+    /// the loss.
     pub is_initialized: bool,
     pub last: Option<Point>,
     pub checked_at: Option<Moment>,
-    /// The time of a person's request for a backup now.
+    /// When a user last requested an immediate backup.
     pub request: Option<Moment>,
-    /// The last request that the agent has answered.
+    /// The time of the last request that the agent has handled.
     pub answered: Option<Moment>,
-    /// Whether a person has allowed the next backup to begin a new series.
+    /// Whether a user has allowed the next backup to start a new series, with `--start-again`.
     pub starts_again: bool,
     #[serde(flatten)]
     pub unknown: UnknownFields,
@@ -59,7 +60,7 @@ pub struct SecretsVersion(pub u64);
 impl Record for SecretsVersion {
     const PROFILE: &'static str = "backup";
     const KEY: &'static str = "user.homelab-ops.version";
-    /// Without it, no backup is made, and none expires.
+    /// While it is unreadable, no backup is made, and none expires.
     const IF_UNREADABLE: IfUnreadable = IfUnreadable::Report;
     type Subject = Unit;
 }
@@ -70,7 +71,7 @@ impl DataRecord {
         Some(&self.backup).filter(|state| state.repository == repository)
     }
 
-    /// Like [`backup_in`](Self::backup_in), but forgets another repository.
+    /// Like [`backup_in`](Self::backup_in), but resets the state if it belongs to another repository.
     pub fn backup_mut(&mut self, repository: &str) -> &mut BackupState {
         if self.backup.repository != repository {
             self.backup = BackupState {
@@ -83,7 +84,7 @@ impl DataRecord {
     }
 
     pub fn add_backup(&mut self, repository: &str, point: Point) {
-        // A restore may have brought other data while this backup ran.
+        // A restore may have replaced the data while this backup ran.
         let is_current = self.is_after_switch(&point);
         let state = self.backup_mut(repository);
         state.starts_again &= !is_current;
@@ -98,7 +99,8 @@ impl BackupState {
             .is_none_or(|at| now.since(at) >= CHECK_INTERVAL)
     }
 
-    /// Returns why the data with the id `data_id` gets no backup: an empty app must not hide the backups of its data.
+    /// Refuses to back up the data with the id `data_id` if the repository has only backups of other data. Otherwise
+    /// the backups of an app that has started empty would hide those of its real data.
     pub fn check_series(
         &self,
         unit: &Unit,

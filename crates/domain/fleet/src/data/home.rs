@@ -1,4 +1,4 @@
-//! The home of a unit: the member that it had before a failover, an evacuation or a reboot took it away.
+//! Tracks the home of a unit: the member that it ran on before a failover, an evacuation or a reboot moved it away.
 
 use domain_spec::app::place::Place;
 
@@ -8,9 +8,10 @@ use crate::store::Fleet;
 use crate::unit::Unit;
 
 impl DataRecord {
-    /// Notes a committed move, restore or failover. It may be called again.
+    /// Updates the home after a committed move, restore or failover. It is idempotent.
     ///
-    /// A unit that has to leave several members in a row keeps its first home. A move that a person has chosen ends it.
+    /// A unit that has to leave several members in a row keeps its first home. A move that a user has chosen clears the
+    /// home.
     pub fn note_home(&mut self, moving: &MoveRecord, fleet: &Fleet) {
         let (from, to) = (&moving.copy.from, &moving.copy.to);
         if moving.error.is_some() || from == to {
@@ -29,7 +30,7 @@ impl DataRecord {
 }
 
 impl Fleet {
-    /// Returns the member that the unit's configuration names, wherever the unit is.
+    /// Returns the member that the unit's configuration names, even if the unit now runs elsewhere.
     pub fn declared_member(&self, unit: &Unit) -> Option<&str> {
         match unit {
             Unit::App(name) => {

@@ -1,32 +1,33 @@
-//! Finds the copies whose data no other volume has, and records them as rescue points.
+//! Finds the standby copies that are the last to hold some data, and records them as rescue points.
 //!
-//! Names and counters show which volume continues the data of a copy. Times don't count, because a clock may be wrong.
+//! Volume names and counters show which volume descends from a copy. Timestamps aren't used, because a clock may be
+//! wrong.
 
 use super::DataRecord;
 use super::point::{Point, PointKind};
 use crate::site::Site;
 use crate::volume_copy::{RESTORED_FROM, Source, counter};
 
-/// Notes on the `new` volume that it gets the data which `point` has of the volume `old`.
+/// Records on the `new` volume that its data comes from the volume `old` in `point`.
 pub fn mark_origin(new: &mut Source, point: &Point, old: &Source) {
-    // Retired volumes have one earlier state of the data, as a snapshot does.
+    // A retired volume holds one earlier state of the data, so it is treated like a snapshot.
     let retired = point.is_retired.then_some(&point.id);
     let origin = origin(old, point.snapshot.as_ref().or(retired).map(String::as_str));
     new.keys.insert(RESTORED_FROM.to_owned(), origin);
 }
 
-/// Names a snapshot of a volume, or with `None` all data that the volume has ever got.
+/// Returns an identifier for a snapshot of a volume. With `None`, it stands for all data ever written to the volume.
 fn origin(volume: &Source, snapshot: Option<&str>) -> String {
     let (name, counter) = (&volume.name, counter(&volume.keys));
     format!("{name} {counter} {}", snapshot.unwrap_or("all"))
 }
 
-/// Whether no restore lies between these two states of a volume.
+/// Whether these are two states of the same volume, with no restore between them.
 fn is_same_volume(one: &Source, other: &Source) -> bool {
     one.name == other.name && counter(&one.keys) == counter(&other.keys)
 }
 
-/// Whether the `later` volume has, or has had, the data that `copy` has of the volume `old`.
+/// Whether the `later` volume descends from the volume `old` in `copy`, and so has or once had its data.
 fn continues(later: &Source, copy: &Point, old: &Source) -> bool {
     let origins = [origin(old, copy.snapshot.as_deref()), origin(old, None)];
     let restored = later.keys.get(RESTORED_FROM);
@@ -34,9 +35,10 @@ fn continues(later: &Source, copy: &Point, old: &Source) -> bool {
 }
 
 impl DataRecord {
-    /// Returns the copies with data that no live volume, no later point, and none of the `new` volumes has.
+    /// Returns the copies that are the last to hold some data: no live volume, later point or `new` volume descends
+    /// from them.
     pub(crate) fn last_holders(&self, site: &Site, new: &[Source]) -> Vec<&Point> {
-        // A volume that the app no longer declares keeps its data, too.
+        // Count all reachable volumes: one that the app no longer declares still holds its data.
         let reachable = site
             .volumes
             .iter()
@@ -55,7 +57,8 @@ impl DataRecord {
                 PointKind::Upgrade | PointKind::Backup => {}
                 _ if point.is_retired => {}
                 _ if point.snapshot.is_some() => successors.extend(stored.cloned()),
-                // If a rescue volume is missing on a working member, the user has given its data up.
+                // Count rescue volumes on a working member even if they are missing, because the user has then
+                // discarded that data.
                 _ if is_member && site.is_reachable(&point.member) => {
                     successors.extend(point.volumes.iter().cloned());
                 }
@@ -65,7 +68,8 @@ impl DataRecord {
         found
     }
 
-    /// Turns the sets of the last holders into rescue points, before the unit continues on the `new` volumes.
+    /// Turns the copies that are the last to hold some data into rescue points. Call it before the unit switches to the
+    /// `new` volumes.
     pub fn rescue_last_holders(&mut self, site: &Site, new: &[Source]) {
         let last = self.last_holders(site, new).into_iter();
         for set in Vec::from_iter(last.filter_map(|point| point.set.clone())) {

@@ -1,4 +1,4 @@
-//! Finds the recorded copies whose volumes are gone, and forgets them.
+//! Finds the recorded standby copies whose volumes no longer exist, and removes them from the record.
 
 use domain_spec::value::moment::Moment;
 
@@ -9,7 +9,8 @@ use crate::unit::Unit;
 use crate::volume_copy::{DATA_ID, Source, StoredVolume};
 
 impl Fleet {
-    /// Returns the ids of the copies whose volumes are not among those `stored` in `project`. Read those after the fleet.
+    /// Returns the ids of the copies whose volumes are not among those `stored` in `project`. Read `stored` after
+    /// reading the fleet.
     pub fn lost_copies(&self, project: &str, stored: &[StoredVolume]) -> Vec<(Unit, Vec<String>)> {
         let own = self
             .data
@@ -22,7 +23,7 @@ impl Fleet {
 
 impl DataRecord {
     fn lost_copies(&self, stored: &[StoredVolume]) -> Vec<String> {
-        // A destroy deletes a volume together with its copy.
+        // A destroy deletes a volume together with its copy, so only the copies of live volumes must exist.
         let is_live = |source: &&Source| {
             stored.iter().any(|one| {
                 one.name == source.name && one.config.get(DATA_ID) == source.keys.get(DATA_ID)
@@ -42,14 +43,14 @@ impl DataRecord {
             .collect()
     }
 
-    /// Forgets the [`Fleet::lost_copies`]. The loss of the newest one counts as a failed round.
+    /// Forgets the [`Fleet::lost_copies`]. Losing the newest one counts as a failed copy.
     pub fn forget_copies(&mut self, ids: &[String], revision: u64, now: Moment) {
         let newest = self
             .newest(PointKind::Copy)
             .next()
             .filter(|copy| ids.contains(&copy.id));
         if let Some(reason) = newest.map(|copy| format!("the copy on {} is gone", copy.member)) {
-            // A running round still needs its snapshot.
+            // Keep the pending snapshots, because a running copy still needs its snapshot.
             let pending = self.pending.clone();
             self.record_failure(Activity::Copy, &reason, revision, now);
             self.pending = pending;

@@ -1,4 +1,5 @@
-//! Finds out which earlier volume has the data for each of today's volumes, after renames of apps, stacks or volumes.
+//! Matches each current volume to the earlier volume that holds its data, even after apps, stacks or volumes were
+//! renamed.
 
 use domain_spec::app::key;
 
@@ -6,10 +7,10 @@ use super::point::Images;
 use crate::root_disk::carrier::is_root_disk;
 use crate::volume_copy::{MOUNT_PATH, Source};
 
-/// How sure the caller is that the earlier volumes belong to today's.
+/// How sure the caller is that the earlier volumes correspond to the current ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Certainty {
-    /// Only a name or a mount path counts, because no person sees the result.
+    /// No user reviews the result, so volumes match only by name or mount path.
     Unattended,
     /// A person confirms the result. So a volume whose mount path is unknown may be matched by a guess.
     Confirmed,
@@ -17,8 +18,8 @@ pub enum Certainty {
     Named,
 }
 
-/// Returns the earlier volume for each of `today`. Each list comes with the images of its apps. No volume is used twice,
-/// and a rule that fits several volumes matches none.
+/// Returns the matching earlier volume for each volume in `today`. Each list comes with the images of its apps. No
+/// volume is matched twice, and a rule that fits several volumes matches none.
 pub fn match_volumes<'a>(
     (earlier, earlier_images): (&'a [Source], &Images),
     (today, images): (&[Source], &Images),

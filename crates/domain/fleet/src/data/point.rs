@@ -1,4 +1,5 @@
-//! A state of a unit's data that can be restored, and the volumes that hold it.
+//! Restore points. A point is an earlier state of a unit's data that can be restored, together with the volumes that
+//! hold it.
 
 use core::fmt;
 use std::collections::BTreeMap;
@@ -13,7 +14,7 @@ use crate::store::record::UnknownFields;
 use crate::unit::Unit;
 use crate::volume_copy::{ACTIVATED_BY, DATA_ID, ORIGIN, Role, Source, StoredVolume};
 
-/// The id of the point.
+/// The id of the point that stands for an imported folder.
 pub const IMPORT_ID: &str = "the copied folder";
 
 /// The image of each app, by app name.
@@ -47,7 +48,7 @@ pub struct Point {
     /// The name that users type.
     pub id: String,
     pub kind: PointKind,
-    /// The time that the data shows.
+    /// The time at which the data was captured.
     pub at: Moment,
     /// The member that stores the data. Empty for a backup, in a shared pool and on a standalone server.
     pub member: String,
@@ -55,7 +56,7 @@ pub struct Point {
     pub set: Option<String>,
     /// The name of the snapshot, in Incus or in restic. `None` means the volumes themselves.
     pub snapshot: Option<String>,
-    /// The live volumes of that time.
+    /// The volumes that were live at that time.
     pub volumes: Vec<Source>,
     pub images: Images,
     /// How long the copy or the backup has taken.
@@ -63,7 +64,7 @@ pub struct Point {
     /// The size of the files in a backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bytes: Option<u64>,
-    /// Whether this is the data that a fenced member had when its unit went on elsewhere.
+    /// Whether this is the data that was left on a fenced member when its unit failed over.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub is_from_outage: bool,
     /// Whether the volumes were retired. They then lack the later writes of their live volumes.
@@ -72,7 +73,7 @@ pub struct Point {
     /// Whether this is a copy that may have been interrupted.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub may_be_torn: bool,
-    /// From when the collector may delete the volumes.
+    /// The time from which the volume collector may delete the volumes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires: Option<Moment>,
     #[serde(flatten)]
@@ -106,7 +107,7 @@ impl Point {
         self.set.is_none() && self.snapshot.is_none()
     }
 
-    /// Returns the kind as users read it. A retired volume is stored as a rescue that expires.
+    /// Returns the kind as it is shown to users. A rescue point that expires is shown as `retired`.
     pub fn kind_name(&self) -> &'static str {
         self.expires.map_or(self.kind.as_str(), |_| "retired")
     }
@@ -128,7 +129,8 @@ impl Point {
         source: &Source,
         volumes: &'a [StoredVolume],
     ) -> Option<&'a StoredVolume> {
-        // A live migration takes a root disk along with its snapshots. Any other change of its member activates a clone.
+        // A live migration moves a root disk together with its snapshots. Any other move to another member activates a
+        // clone instead.
         let has_migrated = |one: &StoredVolume| {
             is_root_disk(&one.name) && self.set.is_none() && !one.config.contains_key(ACTIVATED_BY)
         };

@@ -1,4 +1,5 @@
-//! Warns in a plan about a change after which an app gets other volumes, and so starts without its data.
+//! Warns in a plan about a change, such as a rename, that gives an app different volumes, so that it starts without its
+//! data.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -66,12 +67,12 @@ impl Layout {
         });
         counted
             .map(|(key, _)| before.name_of(key))
-            // The preflight refuses to drop a kept root disk under the same name.
+            // Skip a kept root disk if the app keeps its name, because the preflight refuses to drop it.
             .filter(|name| !kept.contains(name) && (self.app != before.app || !is_root_disk(name)))
             .collect()
     }
 
-    /// Whether this app has another name than `old`, and the same volumes of its own.
+    /// Whether this app may be `old` under a new name: it declares the same volumes, and at least one is not shared.
     pub fn may_replace(&self, old: &Self) -> bool {
         self.app != old.app
             && self.volumes == old.volumes
@@ -105,7 +106,7 @@ impl Layout {
             .zip(&origins)
             .filter_map(|(new, old)| Some((new, (*old)?)))
             .filter(|(new, old)| new.name != old.name);
-        // One restore brings all volumes of a renamed app.
+        // A single `homelabctl restore` restores all volumes of a renamed app, so they share one warning.
         let (renamed, others): (Vec<_>, Vec<_>) = pairs.partition(|(new, old)| {
             let volume = &new.keys[key::VOLUME];
             new.name == volume_name(app, None, volume)

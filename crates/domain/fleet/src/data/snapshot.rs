@@ -1,4 +1,5 @@
-//! The names of our snapshots, which of them stay, and the lock under which a unit is frozen for one.
+//! Names homelab's volume snapshots, decides which of them to keep, and implements the lock that a process holds while
+//! it freezes a unit's workloads for a snapshot.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -14,10 +15,10 @@ use crate::store::Fleet;
 use crate::view::FleetView;
 use crate::volume_copy::{DATA_ID, StoredVolume, counter};
 
-/// How long a request to freeze may be under way to a member that is cut off.
+/// How long a freeze request may be in flight to a member that is unreachable.
 const MAX_REQUEST_DELAY: Duration = Duration::from_secs(20 * 60);
 const MAX_FREEZE: Duration = Duration::from_secs(30);
-/// How long scheduled snapshots pause after a longer freeze.
+/// How long scheduled snapshots are suspended after a freeze that took too long.
 const LONG_FREEZE_PAUSE: Duration = Duration::from_secs(24 * 60 * 60);
 /// The space that a snapshot or a copy must leave in a pool, in bytes.
 pub const RESERVE: u64 = 256 << 20;
@@ -30,14 +31,15 @@ pub fn prefix(kind: PointKind) -> &'static str {
     }
 }
 
-/// Whether this module has named a snapshot.
+/// Whether `name` is the name of a snapshot that homelab has taken.
 pub fn is_own_snapshot(name: &str) -> bool {
     [PointKind::Upgrade, PointKind::Copy, PointKind::Backup]
         .into_iter()
         .any(|kind| name.starts_with(prefix(kind)))
 }
 
-/// Derives the id from the volumes' creation, because an apply and the agent may both give them their first id.
+/// Derives the id from the volumes' names and creation times. It must be deterministic, because an apply and the agent
+/// may both assign the first id.
 fn new_data_id(volumes: &[StoredVolume]) -> String {
     let created = volumes
         .iter()
@@ -56,13 +58,14 @@ impl Fleet {
 }
 
 impl DataRecord {
-    /// Returns the id that all `volumes` must have. The data counts as new if a volume has lost its id: it was deleted
-    /// and created again.
+    /// Returns the data id that all `volumes` must have. If a volume has lost its id, it was deleted and recreated, so
+    /// the data gets a new id.
     pub fn data_id(&self, volumes: &[StoredVolume]) -> String {
         let is_recreated = |volume: &StoredVolume| {
             !volume.config.contains_key(DATA_ID) && self.identified.contains(&volume.name)
         };
-        // A restore from a backup has given the id of that data only to the volumes in the backup.
+        // Prefer the volume with the highest counter: a restore from a backup sets the backup's data id only on the
+        // volumes in that backup.
         let identified = volumes
             .iter()
             .filter_map(|volume| Some((counter(&volume.config), volume.config.get(DATA_ID)?)));
@@ -72,7 +75,8 @@ impl DataRecord {
         id.map_or_else(|| new_data_id(volumes), |(_, id)| id.clone())
     }
 
-    /// Takes the freeze for `holder`. Returns false if another process has it, unless that is still at `expired`.
+    /// Acquires the freeze lock for `holder`. Returns false if another process holds it, unless that lock still equals
+    /// `expired`.
     pub fn lock(
         &mut self,
         holder: &str,
@@ -103,7 +107,7 @@ impl DataRecord {
         true
     }
 
-    /// Returns the abandoned freeze, if one of its requests has arrived after the thaw.
+    /// Returns the abandoned freeze if one of its requests arrived after the thaw, and has frozen a workload again.
     pub fn late_freeze(&self, view: &FleetView<'_>) -> Option<&Freeze> {
         let (freeze, at) = self
             .abandoned_freeze
@@ -122,7 +126,8 @@ impl DataRecord {
             .then_some(freeze)
     }
 
-    /// Ends the freeze of `holder`. Returns false if another process has taken it, and so may have thawed too early.
+    /// Releases the freeze lock of `holder`. Returns false if another process has taken the lock over, and so may have
+    /// thawed the workloads too early.
     pub fn unlock(&mut self, holder: &str) -> bool {
         self.freeze
             .take_if(|freeze| freeze.holder == holder)

@@ -1,4 +1,4 @@
-//! The volumes that a failover has left on the failed member.
+//! Handles the outdated volumes that a failover has left on the failed member.
 
 use crate::data::{DataRecord, Stale};
 use crate::moves::volumes::Rename;

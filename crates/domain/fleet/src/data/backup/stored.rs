@@ -1,4 +1,4 @@
-//! A backup as the repository lists it, and the tags that describe it.
+//! Parses a backup from restic's snapshot list, and builds the restic tags that describe a backup.
 
 use std::collections::BTreeMap;
 
@@ -30,7 +30,7 @@ pub struct ResticSnapshot {
     pub summary: ResticSummary,
 }
 
-/// The last line of `restic backup --json`. A snapshot has it without the id.
+/// The last line of `restic backup --json`. A listed snapshot has the same summary, without the id.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub struct ResticSummary {
@@ -48,7 +48,7 @@ pub struct StoredBackup {
     pub data_id: String,
     /// The id of the fleet that has made the backup. Release 0.2 wrote none.
     pub fleet: Option<String>,
-    /// Whether that fleet had its data from the backups of another one, and had not taken those over.
+    /// Whether that fleet had restored its data from another fleet's backups, without taking those backups over.
     pub is_fork: bool,
     /// Release 0.2 didn't compare the ctime of files, and may have stored a new ctime with old content.
     pub has_compared_ctime: bool,
@@ -105,7 +105,7 @@ impl StoredBackup {
         })
     }
 
-    /// Leaves out the tags with a comma, at which restic would split them.
+    /// Returns the backup's restic tags. Omits those that contain a comma, because restic would split them there.
     pub fn tags(&self) -> Vec<String> {
         let mut tags = vec![format!("{DATA_TAG}{}", self.data_id)];
         tags.extend(self.fleet.iter().map(|id| format!("{FLEET_TAG}{id}")));

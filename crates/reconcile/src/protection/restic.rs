@@ -85,7 +85,7 @@ pub(super) fn disk(pool: &str, source: &str, path: &str, is_read_only: bool) -> 
 }
 
 impl<'a> Container<'a> {
-    /// Returns a container that will run on the same member as the unit's apps.
+    /// Returns a container for the member that has the data of the unit, or else for any online member.
     pub(super) fn new(
         fence: &'a Fence<'a>,
         site: &'a Site,

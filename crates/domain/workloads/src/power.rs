@@ -1,8 +1,8 @@
-//! Stops, starts and restarts an app for a person. Each is a revision, so a rollout executes it, and the agent finishes it
-//! after an interruption.
+//! Stops, starts and restarts an app at a user's request. Each request is stored as a new revision of the app, so a
+//! rollout executes it, and the agent finishes it after an interruption.
 //!
-//! The revision of a stopped app keeps the spec that has last run. So copies, backups, moves and restores need no special
-//! case. An apply only stores its spec beside that one.
+//! The revision of a stopped app keeps the spec that last ran. So copies, backups, moves and restores need no special
+//! case. An apply to a stopped app only stores the new spec next to that one, as pending.
 
 pub mod interruption;
 mod skipped;
@@ -35,7 +35,8 @@ impl Action {
         }
     }
 
-    /// Returns the next revision, which the process `run` rolls out, or why there can't be one.
+    /// Returns the revision that records this action, or why the action isn't possible. `run` identifies the process
+    /// that will roll it out.
     pub fn revision(
         self,
         fleet: &Fleet,
@@ -77,7 +78,8 @@ impl Action {
                 "the rollout of app {app} is not finished. Wait for it, or run `tofu apply` if it was interrupted"
             ));
         }
-        // A failed change is dropped, unless a replica has it. That replica's data must not get the older image.
+        // Drop the spec of a failed rollout, unless a replica already has it. The older image must not run on that
+        // replica's data.
         let has_replica = |spec: &&AppSpec| {
             spec.hash() != good.hash()
                 && observation
@@ -128,7 +130,7 @@ impl Action {
     }
 }
 
-/// Whether a stop has something to do for this workload.
+/// Whether the workload is in a state in which it still needs to be stopped.
 pub fn is_up(workload: &Workload) -> bool {
     matches!(
         workload.status,

@@ -1,4 +1,5 @@
-//! Splits a segment into lines and marks, and gives each its time.
+//! Parses a workload's log file (a segment) into timestamped entries. An entry is a line of the app, or a mark that an
+//! LXC hook writes at each start and exit.
 
 use domain_fleet::store::failed_output::FailedOutput;
 use domain_spec::app::oci::exit::ExitCode;
@@ -18,12 +19,12 @@ pub struct Entry {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Content {
-    /// Without its line break.
+    /// A line of the app, without its line break.
     Line(Vec<u8>),
     Start {
         image: String,
     },
-    /// LXC names no code for a success.
+    /// The program has exited. `None` for a success, because LXC logs no code for that.
     Exit(Option<ExitCode>),
     /// The size limit has dropped the lines before this point.
     Gap,
@@ -65,7 +66,7 @@ pub fn entries(bytes: &[u8], checkpoints: &[Checkpoint], modified: Moment) -> Ve
     entries
 }
 
-/// Lowers each time to that of the next entry, so that sorting by time keeps the order.
+/// Caps each entry's time at that of the next entry, so that sorting by time keeps the order.
 pub fn make_ascending(entries: &mut [Entry]) {
     let mut next = Moment(i64::MAX);
     for entry in entries.iter_mut().rev() {
@@ -74,7 +75,8 @@ pub fn make_ascending(entries: &mut [Entry]) {
     }
 }
 
-/// A mark can follow an unfinished line. A line of the app ends with a carriage return, and a mark doesn't.
+/// Splits a mark off the end of `line`, because a mark can follow an unfinished line of the app. A complete line of the
+/// app ends with a carriage return, and a mark doesn't.
 fn split_mark(line: &[u8]) -> Option<(&[u8], Entry)> {
     if line.ends_with(b"\r") {
         return None;

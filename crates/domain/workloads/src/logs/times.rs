@@ -1,15 +1,17 @@
-//! The times of a segment. Each second in which it grows, the agent appends a checkpoint to a second file.
+//! Adds timestamps to a workload's log file (a segment). In each second in which the file grows, the agent appends a
+//! checkpoint with the time and the offset to a separate file.
 //!
-//! A checkpoint has a hash of the bytes before its offset. So a reader finds its half of the segment after a rotation.
+//! A checkpoint also has a hash of the bytes before its offset. After a rotation, a reader uses it to tell whether the
+//! checkpoint belongs to the current file or the rotated one.
 
 use core::fmt;
 
 use domain_spec::service::stable_hash;
 use domain_spec::value::moment::Moment;
 
-/// The number of hashed bytes.
+/// The number of bytes before a checkpoint's offset that are hashed.
 pub const WINDOW: usize = 64;
-/// The size at which the agent calls [`thin`].
+/// The size of the checkpoint file at which the agent calls [`thin`].
 pub const MAX_BYTES: u64 = 1 << 20;
 
 /// Says that the bytes before `offset` were written by the time `at`.
@@ -21,7 +23,7 @@ pub struct Checkpoint {
 }
 
 impl Checkpoint {
-    /// `before` ends at `offset`.
+    /// Creates a checkpoint. `before` is the content of the log that ends at `offset`.
     pub fn new(at: Moment, offset: usize, before: &[u8]) -> Self {
         let hash = stable_hash(&String::from_utf8_lossy(
             &before[before.len().saturating_sub(WINDOW)..],
@@ -45,7 +47,7 @@ impl fmt::Display for Checkpoint {
     }
 }
 
-/// Returns the checkpoints that fit `content` and lie in the time in which it was written, ordered by offset.
+/// Returns the checkpoints whose hash matches `content` and whose time is within `written`, ordered by offset.
 pub fn matching(
     times: &str,
     content: &[u8],
@@ -61,7 +63,8 @@ pub fn matching(
             .get(..one.offset)
             .is_some_and(|before| Checkpoint::new(one.at, one.offset, before) == one)
         {
-            // An app that repeats one line makes the checkpoints of earlier files fit too.
+            // If an app repeats one line, the checkpoints of earlier files match too. Discard them when the offset goes
+            // back.
             if found.last().is_some_and(|last| last.offset > one.offset) {
                 found.clear();
             }

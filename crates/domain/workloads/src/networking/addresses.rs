@@ -1,4 +1,5 @@
-//! Hands out the addresses of a private network. Incus finds a duplicate only within one member.
+//! Allocates the IP addresses of a private network, which spans all members. Incus detects a duplicate address only
+//! within one member.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -7,18 +8,18 @@ use domain_fleet::store::Fleet;
 use domain_fleet::store::private_network::{Holder, Lease, NetworkRecord};
 use domain_spec::app::place::Place;
 
-/// What Incus lists of a network.
+/// The current use of a network, as Incus reports it.
 #[derive(Debug, Default)]
 pub struct Usage<'a> {
-    /// The names of all instances, also of those on offline members.
+    /// The names of all instances, including those on offline members.
     pub instances: BTreeSet<&'a str>,
-    /// The instance with each address of the network.
+    /// For each address in use, the instance that has it.
     pub addresses: BTreeMap<Ipv4Addr, &'a str>,
 }
 
 /// Returns the address of `lease`, and adds it to `record` if it is new. Frees the addresses of deleted workloads.
 ///
-/// `record` must come from the same read as `fleet`. A workload is recorded there before it gets its address.
+/// `record` must come from the same read as `fleet`. A workload is recorded in `fleet` before it gets its address.
 pub fn assign(
     network: &str,
     record: &mut NetworkRecord,
@@ -32,7 +33,8 @@ pub fn assign(
     record.leases.retain(|address, one| {
         usage.addresses.contains_key(address) || is_needed(network, one, fleet, usage)
     });
-    // The record has lost the lease, for example because a person has deleted a damaged profile.
+    // Recover the lease if the instance has an address that the record has lost, for example because a user has deleted
+    // a damaged profile.
     if let Some((address, _)) = usage
         .addresses
         .iter()
@@ -41,7 +43,7 @@ pub fn assign(
         record.leases.insert(*address, lease.clone());
         return Ok(*address);
     }
-    // People take the first address for a router.
+    // Skip the first address, because people would mistake it for a router.
     let hosts = || record.cidr.hosts().skip(1);
     let mut in_turn = hosts()
         .filter(|one| Some(*one) > record.last_address)
@@ -68,7 +70,7 @@ fn holds(instance: &str, lease: &Lease, fleet: &Fleet) -> bool {
 fn is_needed(network: &str, lease: &Lease, fleet: &Fleet, usage: &Usage<'_>) -> bool {
     let (app, job) = (fleet.apps.get(&lease.app), fleet.jobs.get(&lease.app));
     match &lease.holder {
-        // An unreadable revision doesn't say which networks the app has.
+        // Keep the lease if the app's revision is unreadable, because its networks are then unknown.
         Holder::Place(_) => {
             app.is_some_and(|app| app.spec().is_none())
                 || fleet
@@ -86,7 +88,7 @@ fn is_needed(network: &str, lease: &Lease, fleet: &Fleet, usage: &Usage<'_>) -> 
     }
 }
 
-/// Returns the lasting address of an exclusive app's first replica, by network.
+/// Returns the address of an exclusive app's first replica on each network. It stays the same across generations.
 pub fn lasting(fleet: &Fleet, app: &str) -> BTreeMap<String, Ipv4Addr> {
     let lease = Lease::of_place(app, &Place::FIRST);
     let address = |network: &String| {

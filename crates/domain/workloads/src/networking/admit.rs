@@ -20,7 +20,7 @@ use crate::service::bridge;
 
 const DEFAULT_MTU: u32 = 1450;
 
-/// What a new network must fit into.
+/// The state of the cluster against which a new network is checked.
 #[derive(Debug)]
 pub struct Surroundings<'a> {
     pub fleet: &'a Fleet,
@@ -36,7 +36,8 @@ pub fn overlaps(one: Ipv4Net, other: Ipv4Net) -> bool {
 }
 
 impl Surroundings<'_> {
-    /// Returns the record that `spec` gets, without an owner. A network of that name keeps its addresses.
+    /// Validates `spec` and returns the record to store for it, without an owner. An existing network of that name
+    /// keeps its addresses.
     pub fn admit(&self, spec: &NetworkSpec) -> Result<NetworkRecord, Vec<Issue>> {
         let name = &spec.name;
         let mut reasons = Vec::from_iter(
@@ -139,7 +140,8 @@ impl Surroundings<'_> {
         reasons
     }
 
-    /// Returns the subnets that the apps of the network must still reach, each with its description.
+    /// Returns the subnets that the network must not overlap, because its apps must still reach them. Each comes with a
+    /// description.
     fn taken(&self, name: &str) -> Vec<(String, Ipv4Net)> {
         let others = self
             .fleet
@@ -162,7 +164,7 @@ impl Surroundings<'_> {
     }
 }
 
-/// Refuses to create a network that a state of OpenTofu already has.
+/// Refuses to create a network that already exists, and so belongs to an OpenTofu state.
 pub fn check_is_new(name: &str, before: Option<&NetworkRecord>) -> Option<Issue> {
     before.filter(|one| one.phase == Phase::Active).map(|_| {
         Issue::new(

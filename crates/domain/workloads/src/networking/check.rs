@@ -11,7 +11,7 @@ use domain_spec::value::issue::{Issue, attribute};
 use domain_spec::value::mac::Mac;
 use ipnet::Ipv4Net;
 
-/// Something that only one app can have.
+/// A host name, IP address or MAC address that only one app can have.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Claim {
     Name { network: String, name: String },
@@ -40,7 +40,7 @@ impl Claim {
         claims
     }
 
-    /// Returns the issue of `app`, given that `other` has this claim too.
+    /// Returns the issue to report for `app` if `other` has this claim too.
     pub fn conflict(&self, app: &Peer, other: &Peer) -> Option<Issue> {
         let (at, what, help) = match self {
             _ if app.name == other.name => return None,
@@ -49,7 +49,7 @@ impl Claim {
                 format!("the name {name} on the private network {network}"),
                 "Remove it from `private_aliases`, or put the apps on different networks.",
             ),
-            // The checks of services report this pair.
+            // Both are service addresses, and the service checks already report that conflict.
             Self::Address(_) if app.networking.lan.is_none() && other.networking.lan.is_none() => {
                 return None;
             }
@@ -76,7 +76,7 @@ impl Claim {
     }
 }
 
-/// Returns the issues of an app or a job among the published apps and networks.
+/// Checks an app or a job against the published apps and networks.
 pub fn in_fleet(spec: &AppSpec, fleet: &Fleet, facts: &Facts) -> Vec<Issue> {
     let app = spec.peer();
     let mut issues = Vec::from_iter(rivals(&app, fleet).into_iter().map(|(_, issue)| issue));
@@ -100,7 +100,7 @@ pub fn in_fleet(spec: &AppSpec, fleet: &Fleet, facts: &Facts) -> Vec<Issue> {
     issues
 }
 
-/// Returns the published apps that claim something of `app`, each with the issue.
+/// Returns the published apps that have one of the names or addresses of `app`, each with the issue.
 pub fn rivals(app: &Peer, fleet: &Fleet) -> Vec<(String, Issue)> {
     let claims = Claim::of(app);
     if claims.is_empty() {
@@ -113,7 +113,7 @@ pub fn rivals(app: &Peer, fleet: &Fleet) -> Vec<(String, Issue)> {
             .find_map(|one| one.conflict(app, &other))?;
         Some((other.name, issue))
     };
-    // During a change or a destroy, the old workload still has its address.
+    // Check all live specs, because during a change or a destroy, the old workload still has its address.
     fleet
         .apps
         .values()
@@ -204,7 +204,7 @@ pub fn project(networking: &Networking, facts: &Facts) -> Vec<Issue> {
     issues
 }
 
-/// Warns that a private network leaves the first card of an app open.
+/// Warns that a private network doesn't isolate an app: its ports stay reachable through its first network interface.
 pub fn open_card_warning(app: &str) -> Issue {
     Issue::new(
         attribute("private_networks"),

@@ -1,7 +1,7 @@
-//! Lets a workload reach the service of a neighbour on its own bridge and member.
+//! Sets up hairpin NAT, so that a workload can reach the service of another workload on the same bridge and member.
 //!
-//! Without `br_netfilter`, the answer would go straight to the client, and not be translated back. So the member gives such
-//! a connection the bridge's address. All other clients keep theirs.
+//! Without `br_netfilter`, the reply would go straight to the client and bypass the reverse translation. So the member
+//! rewrites the source of such a connection to the bridge's address. All other clients keep their source address.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,8 @@ use domain_fleet::observation::Observation;
 use domain_fleet::store::Fleet;
 use domain_spec::hook::{Hook, Mark, Script, one_line};
 
-/// The TCP port that the table drops, and that a member without it refuses.
+/// The TCP port for testing whether a member has the nftables table. The table drops connections to it, and a member
+/// without the table refuses them.
 pub const PROBE_PORT: u16 = 8474;
 
 /// Returns the hook that loads the rule. It always succeeds, because a member may have no nft.
@@ -31,7 +32,7 @@ pub fn hook(bridges: &BTreeSet<String>) -> Option<Hook> {
     })
 }
 
-/// Whether a member that runs both apps has the rule. A new app counts as one that loads it.
+/// Whether a member that runs both apps has the hairpin rule. A new app is assumed to load the rule.
 pub fn covers(apps: &[Observation; 2], fleet: &Fleet, facts: &Facts) -> bool {
     let loads =
         |observation: &Observation| observation.nics.values().all(|nics| nics.loads_hairpin);

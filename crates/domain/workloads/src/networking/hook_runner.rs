@@ -1,4 +1,5 @@
-//! The empty instance that runs start hooks on a member, so that no app has to restart. Its last hook ends the start.
+//! Renders an empty helper instance that runs LXC start hooks on a member, so that no app has to restart for them. Its
+//! last hook fails on purpose, which aborts the start.
 
 use domain_fleet::facts::Facts;
 use domain_fleet::helper::Helper;
@@ -11,7 +12,8 @@ use crate::render::Rendered;
 /// The exit code of the last hook.
 const DONE: &str = "86";
 
-/// Each member has one name, so the next run deletes what an interrupted one has left.
+/// Returns the helper instance's name. It is fixed for each member, so the next run deletes an instance that an
+/// interrupted run has left.
 pub fn name(member: &str) -> String {
     format!("homelab-hook-{:08x}", stable_hash(member))
 }
@@ -22,7 +24,7 @@ pub fn render(member: &str, hooks: &[Hook], facts: &Facts) -> Rendered {
         .run(Script::EXIT);
     let lines = Vec::from_iter(hooks.iter().chain([&last]).map(ToString::to_string)).join("\n");
     let owned = |(key, value): (&str, &str)| (key.to_owned(), value.to_owned());
-    // A project with a limit refuses an instance without it.
+    // A project that sets a limit refuses any instance that doesn't set that limit too.
     let is_limited = |key: &str| {
         facts
             .project_config

@@ -1,4 +1,5 @@
-//! Edits the lines of homelab in a hosts file that programs are reading. No line moves, and the file never shrinks.
+//! Edits the lines that homelab manages in a workload's hosts file. Programs may be reading the file meanwhile, so no
+//! line moves, and the file never shrinks.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::Ipv4Addr;
@@ -18,7 +19,7 @@ pub enum Edit {
     Overwrite(String),
 }
 
-/// Earlier releases write the same lines.
+/// Returns the lines for the names in a stack. Earlier releases write them in the same format.
 pub fn stack_lines(names: &Names) -> Vec<String> {
     names
         .iter()
@@ -26,12 +27,13 @@ pub fn stack_lines(names: &Names) -> Vec<String> {
         .collect()
 }
 
-/// Any other address fits into the same line.
+/// Returns the line for a name on a private network. The address is padded, so that any other address can replace it in
+/// place.
 pub(super) fn network_line(name: &str, address: Ipv4Addr) -> String {
     format!("{address:<15} {name}{MARK}")
 }
 
-/// Returns the edit after which `wanted` are the lines of homelab in `content`; `None` if they already are.
+/// Returns the edit that makes `wanted` the managed lines in `content`; `None` if they already are.
 pub fn edit(content: &str, instance: &str, wanted: &[String]) -> Option<Edit> {
     let join = |lines: &[String]| String::from_iter(lines.iter().flat_map(|line| [line, "\n"]));
     if content.lines().all(|line| line.ends_with(MARK)) {
@@ -42,7 +44,8 @@ pub fn edit(content: &str, instance: &str, wanted: &[String]) -> Option<Edit> {
     }
     let mut lines = Vec::from_iter(content.split_terminator('\n').map(str::to_owned));
     let (count, current) = (lines.len(), BTreeSet::from_iter(wanted));
-    // The outdated lines by their length, followed by those that an earlier edit has blanked.
+    // The indexes of reusable lines, by line length. Outdated lines come first, then those that an earlier edit has
+    // blanked.
     let mut free = BTreeMap::<usize, VecDeque<usize>>::new();
     for (index, line) in lines.iter_mut().enumerate().rev() {
         if line.ends_with(MARK) && !current.contains(line) {

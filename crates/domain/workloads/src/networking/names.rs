@@ -78,7 +78,8 @@ impl Zone {
     }
 }
 
-/// Returns the addresses of the replicas that serve. If none does, returns the next best ones, so that the name still resolves.
+/// Returns the addresses of the replicas that serve traffic. If none does, returns the next best ones, so that the name
+/// still resolves.
 fn addresses(
     app: &str,
     record: &AppRecord,
@@ -133,7 +134,7 @@ fn addresses(
         .collect()
 }
 
-/// Returns the private networks whose names an app or a job gets.
+/// Returns the private networks whose host names an app or a job can resolve.
 pub fn visible_networks<'a>(fleet: &'a Fleet, app: &str) -> BTreeSet<&'a String> {
     let owner = fleet.apps.get(app).and_then(AppRecord::network_of);
     owner
@@ -143,7 +144,8 @@ pub fn visible_networks<'a>(fleet: &'a Fleet, app: &str) -> BTreeSet<&'a String>
         .collect()
 }
 
-/// Returns the lines for a workload of `app` with this `config`. The stack's names win, then those of apps, and then aliases.
+/// Returns the hosts file lines for a workload of `app` with this `config`. If names collide, the stack's names win,
+/// then app names, and then aliases.
 pub fn lines(
     fleet: &Fleet,
     zones: &Zones,
@@ -154,7 +156,8 @@ pub fn lines(
         .get(stack::KEY)
         .map(|stack| hosts::names(fleet, stack))
         .unwrap_or_default();
-    // During a change, the generations of an app are on different networks.
+    // Take the networks from the workload's own config, because during a change, the generations of an app can be on
+    // different networks.
     let (own, is_client) = (
         Tunnels::of(config).unwrap_or_default(),
         Attachment::of(config).is_some(),

@@ -1,6 +1,7 @@
 //! Decides whether two members can exchange the packets of a private network, and names the cause if not.
 //!
-//! The members' kernels send each other heartbeats through the port of the tunnels. So a probe only reads counters.
+//! The members' kernels send each other heartbeats through the UDP port of the VXLAN tunnels. So a probe only has to
+//! read packet counters.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +15,8 @@ use domain_spec::bridge_name;
 use super::tunnels::PORT;
 use super::uplink::Uplink;
 
-/// A member is deaf once it has missed this many heartbeats in a row.
+/// A member counts as *deaf*, or unable to receive from another member, once it has missed this many heartbeats in a
+/// row.
 const MAX_MISSED: u64 = 4;
 
 /// Returns the members that run workloads of the network.
@@ -46,7 +48,8 @@ pub struct Heartbeats {
     pub received: u64,
 }
 
-/// Compares two readings of two members. Returns whether each one is deaf, or `None` while that is open.
+/// Compares two readings of the counters of two members. Returns whether each member is deaf, or `None` if too few
+/// heartbeats have been sent to tell.
 pub fn deafness(first: [Heartbeats; 2], last: [Heartbeats; 2]) -> [Option<bool>; 2] {
     [(0, 1), (1, 0)].map(|(own, other)| {
         let has_heard = last[own].received != first[own].received;
@@ -61,7 +64,7 @@ pub struct Side {
     pub member: String,
     pub uplink: Option<Uplink>,
     pub has_tunnel: bool,
-    /// Whether a hook there lists other members than the cluster has.
+    /// Whether a tunnel hook on this member has an outdated list of the cluster's members.
     pub is_outdated: bool,
 }
 
@@ -112,7 +115,8 @@ pub fn diagnose(sides: [&Side; 2], is_deaf: [bool; 2]) -> Option<Fault> {
     })
 }
 
-/// Returns the recorded faults of all networks, or of those that the apps `only` use.
+/// Returns the recorded faults of all networks. If `only` is set, returns only those of the networks that these apps
+/// use.
 pub fn findings(view: &FleetView<'_>, only: Option<&[&str]>) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (network, record) in &view.fleet.networks {
@@ -123,7 +127,7 @@ pub fn findings(view: &FleetView<'_>, only: Option<&[&str]>) -> Vec<Finding> {
         }) {
             continue;
         }
-        // A member that is offline has a finding of its own.
+        // Skip the faults that involve an offline member, because its outage is reported separately.
         for fault in record.faults.iter().filter(|fault| {
             !fault
                 .members

@@ -1,7 +1,8 @@
-//! Decides how a client, an app with `network_of`, joins the network of its owner.
+//! Decides how an app with `network_of` (the client) joins the network namespace of the app that it names (the owner).
 //!
-//! The client's config names the owner only during a start that has seen the owner healthy. Any other start gives the
-//! client an empty network. So neither a boot nor a person can put it beside a VPN that has no kill switch yet.
+//! The client's config names the owner only during a start before which the owner was seen to be healthy. Any other
+//! start gives the client an empty network. So neither a boot nor a manual start can attach it to a VPN container whose
+//! kill switch isn't active yet.
 
 use std::net::IpAddr;
 
@@ -53,7 +54,8 @@ pub fn before_start(
     keys
 }
 
-/// Returns the keys after a start, which has failed if `attachment` is `None`.
+/// Returns the config keys to write after a client's start, which remove the owner from `raw.lxc` again. `attachment`
+/// is `None` if the start has failed.
 pub fn after_start(config: &Config, attachment: Option<&Attachment>) -> Config {
     let keys = [(raw_lxc::KEY.to_owned(), unshared(config))].into_iter();
     keys.chain(attachment.map(Attachment::encode)).collect()
@@ -76,7 +78,8 @@ pub fn running<'a>(owner: &AppRecord, observation: &'a Observation) -> Option<&'
     observation.workloads.iter().rfind(is_up)
 }
 
-/// Whether a workload has passed a trial in this run. Otherwise its clients wait for `min_healthy_time`.
+/// Whether the owner's workload has passed its health trial since it last started. Otherwise its clients wait for
+/// `min_healthy_time`.
 pub fn is_proven(owner: &AppRecord, workload: &Workload) -> bool {
     owner.rollout_record.serves(workload) && workload.healthy_since.is_some() && !workload.restarted
 }
@@ -96,7 +99,7 @@ pub fn awaited_owner<'a>(client: &'a AppRecord, view: &FleetView<'_>) -> Option<
     (!is_ready || view.fleet.is_changing(name)).then_some(name)
 }
 
-/// Says that a client is off because a person has stopped its owner.
+/// Returns a note that a client is off because a user has stopped its owner.
 pub fn note(app: &str, client: &AppRecord) -> Option<Finding> {
     let owner = client.network_of().filter(|_| client.is_network_stopped)?;
     Some(Finding::new(

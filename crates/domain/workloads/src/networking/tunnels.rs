@@ -1,7 +1,7 @@
-//! The hook that joins the members' bridges of private networks by unicast VXLAN.
+//! The LXC hook that connects the bridges of a private network on all members by unicast VXLAN.
 //!
-//! A bridge has one tunnel port, so there is no loop. Each hook lists all members, so that a member needs no other one
-//! to start its apps. The list is not in the hash, and changes in place.
+//! A bridge has one tunnel port, so there is no loop. Each hook lists all members, so that a member can start its apps
+//! without asking another one. The list is not part of the spec hash, and is updated in place.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -12,25 +12,27 @@ use domain_spec::app::oci::{Config, raw_lxc};
 use domain_spec::bridge_name;
 use domain_spec::hook::{Event, Hook, Mark, Script, one_line};
 
-/// The UDP port of the tunnels. The table drops the same TCP port, which a member without it refuses.
+/// The UDP port of the tunnels. Our nftables table drops connections to the same TCP port, and a member without the
+/// table refuses them.
 pub const PORT: u16 = 8473;
 
 /// The bytes that VXLAN adds to a packet.
 pub const OVERHEAD: u32 = 50;
 
-/// Incus deletes a tunnel whenever it sets the bridge up, unless this key of the member names it.
+/// Whenever Incus sets a bridge up, it deletes the tunnel, unless this member-specific config key of the bridge names
+/// it.
 const EXTERNAL_INTERFACES: &str = "bridge.external_interfaces";
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Tunnels {
     /// The MTU of each network, by [`bridge_name::network_id`].
     pub mtus: BTreeMap<String, u32>,
-    /// Empty on a single server.
+    /// The addresses of all members. Empty on a single server.
     pub members: BTreeSet<Ipv4Addr>,
 }
 
 impl Tunnels {
-    /// Reads the hook of a workload.
+    /// Parses the tunnels from the hook in a workload's config.
     pub fn of(config: &Config) -> Option<Self> {
         config.get(key::APP)?;
         let mut tunnels = Self::default();
@@ -110,14 +112,14 @@ pub fn member_address(url: &str) -> Option<Ipv4Addr> {
     )
 }
 
-/// `urls` has the URL of each member.
+/// Returns the IPv4 addresses of the members. `urls` has the URL of each member.
 pub fn members(urls: &BTreeMap<String, String>) -> BTreeSet<Ipv4Addr> {
     urls.values()
         .filter_map(|url| member_address(url))
         .collect()
 }
 
-/// Returns the workloads on `bridge` whose hook lists other members.
+/// Returns the workloads on `bridge` whose hook has a list of members that differs from `members`.
 pub fn outdated<'a>(
     bridge: &str,
     instances: &'a [ListedInstance],
@@ -166,7 +168,7 @@ pub fn device(bridge: &str) -> String {
     format!("hlvx{}", id(bridge))
 }
 
-/// Returns the name that two members have for the device of their heartbeats.
+/// Returns the name of the network device that carries the heartbeats between two members. It is the same on both.
 pub fn heartbeat_device(one: Ipv4Addr, other: Ipv4Addr) -> String {
     format!("hlhb{:06x}", (one.to_bits() ^ other.to_bits()) & 0xff_ffff)
 }
@@ -179,7 +181,8 @@ pub fn bridge_config(mtu: u32) -> Config {
         .collect()
 }
 
-/// Returns the change that keeps the tunnel on a member whose bridge has this `config`; `None` if it needs none.
+/// Returns the config keys that keep Incus from deleting the tunnel of a member's bridge; `None` if `config` already
+/// has them.
 pub fn member_change(bridge: &str, config: &Config) -> Option<Config> {
     let device = device(bridge);
     (config.get(EXTERNAL_INTERFACES) != Some(&device))

@@ -1,4 +1,5 @@
-//! The interface through which a member reaches the LAN, and whether it can carry an app's card.
+//! A member's uplink is the interface through which it reaches the LAN. This checks whether an app's own LAN interface
+//! (`lan`) can be attached to it.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +10,7 @@ use ipnet::Ipv4Net;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Uplink {
     pub name: String,
-    /// Any other interface needs macvlan.
+    /// Whether the uplink is a bridge. On any other interface, apps need macvlan.
     pub is_bridge: bool,
     /// The member's own address on it.
     pub address: Option<Ipv4Net>,
@@ -33,7 +34,7 @@ pub fn missing(machine: &str, lan: &Lan) -> String {
     }
 }
 
-/// Refuses a card that one of the members can't carry.
+/// Refuses `lan` if the app's interface can't be attached to the uplink of one of the members.
 pub fn check(app: &str, lan: &Lan, has_auto_failover: bool, uplinks: &Uplinks) -> Vec<Issue> {
     let reason = |(machine, uplink): (&String, &Option<Uplink>)| {
         let Some(uplink) = uplink else {

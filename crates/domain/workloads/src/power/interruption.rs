@@ -32,7 +32,8 @@ pub fn of_power(view: &FleetView<'_>, apps: &[String], action: Action) -> Vec<St
     }
 }
 
-/// A start rolls out the changes that were applied while the app was stopped.
+/// Warns about the root disks that a start would erase. A start rolls out the changes that were applied while the app
+/// was stopped.
 fn erased_by_start(view: &FleetView<'_>, app: &str) -> Option<Vec<String>> {
     let (record, seen) = view.fleet.apps.get(app).zip(view.apps.get(app))?;
     let inputs = Inputs::new(record.pending()?, seen, &record.rollout_record, view.now);

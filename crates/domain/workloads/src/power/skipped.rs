@@ -1,4 +1,4 @@
-//! Finds the workloads that a stop, a start or a restart has not reached.
+//! Finds the workloads that a stop, a start or a restart has skipped, for example because their member was unreachable.
 
 use domain_fleet::observation::{Observation, Status, Workload};
 use domain_fleet::store::Fleet;
@@ -9,12 +9,13 @@ use super::{Action, is_up};
 pub struct Skipped {
     /// The workloads that can't start, because their member is evacuated.
     pub evacuated: Vec<String>,
-    /// A text for each workload that is out of reach.
+    /// A warning for each workload that the command couldn't reach.
     pub warnings: Vec<String>,
 }
 
 impl Skipped {
-    /// Compares the app `before` the command with what is `seen` after it. A member may have returned in between.
+    /// Compares the app's state `before` the command with the `observation` after it. A member may have come back
+    /// online in between.
     pub fn after(
         action: Action,
         fleet: &Fleet,

@@ -1,4 +1,5 @@
-//! The networks in which the fixed addresses of NICs must be unique. Incus itself checks that an address fits its network.
+//! Determines the network in which each fixed address of a NIC must be unique. Incus itself checks that an address fits
+//! its network.
 
 use std::collections::BTreeMap;
 

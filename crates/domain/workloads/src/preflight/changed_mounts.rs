@@ -1,5 +1,5 @@
-//! Finds a change of `volumes` after which an app doesn't find its present data, and a change of
-//! `files` that its volume hides.
+//! Finds the changes of an app's volumes, mounts and files after which the app would no longer see its current data.
+//! Also finds a change of `files` that has no effect, because a volume keeps the old file.
 
 use std::collections::BTreeMap;
 
@@ -28,7 +28,8 @@ fn data_paths(spec: &AppSpec) -> impl Iterator<Item = &str> {
         .chain(spec.mounts.values().map(|one| one.path.as_str()))
 }
 
-/// Returns the path of each new volume that gets what a workload of `before` has there on its root disk, by key.
+/// Returns the name and path of each new volume that should be filled with the files that a workload of `before` has at
+/// that path on its root disk.
 pub fn carried<'a>(spec: &'a AppSpec, before: &AppSpec) -> BTreeMap<&'a str, &'a str> {
     let is_container =
         |one: &AppSpec| one.r#type == AppType::GenericExclusive && one.image.is_oci();
@@ -50,8 +51,8 @@ pub fn carried<'a>(spec: &'a AppSpec, before: &AppSpec) -> BTreeMap<&'a str, &'a
         .collect()
 }
 
-/// Returns the data on the root disk that a first mount doesn't get. It ends with the running workload.
-/// `stored` are the volumes that exist. The volume of a stopped app isn't filled.
+/// Returns the data on the root disk that won't be copied into a new mount at its path. That data is lost when the
+/// running workload is deleted. `stored` lists the existing volumes. Nothing is copied for a stopped app.
 pub fn first_kept(
     spec: &AppSpec,
     before: &AppSpec,
@@ -69,7 +70,7 @@ pub fn first_kept(
     for (name, path) in carried(spec, before) {
         let has =
             |one: &StoredVolume, key, value| one.config.get(key).is_some_and(|own| own == value);
-        // A volume in use is that of an interrupted rollout.
+        // Skip a volume that is in use, because an interrupted rollout has created it.
         let old = stored.iter().find(|one| {
             has(one, key::APP, spec.name.as_str())
                 && has(one, key::VOLUME, name)
@@ -84,7 +85,8 @@ pub fn first_kept(
     left.into_iter().chain(others).collect()
 }
 
-/// Returns each volume that an earlier app of this name has left at a path where the new app gets an empty one.
+/// Returns each volume that a destroyed app of the same name has left behind, if the new app mounts a new, empty volume
+/// at its path.
 pub fn left_by_destroy(spec: &AppSpec, stored: &[StoredVolume]) -> Vec<LeftBehind> {
     let own = stored.iter().filter_map(|one| {
         let (key, path) = (one.config.get(key::VOLUME)?, one.config.get(MOUNT_PATH)?);
@@ -113,7 +115,8 @@ pub fn left_by_destroy(spec: &AppSpec, stored: &[StoredVolume]) -> Vec<LeftBehin
     left.collect()
 }
 
-/// Returns what a new generation may lose if nobody knows the VOLUMEs of its image.
+/// Returns the warning that a new generation may lose data, for when the VOLUME paths of its image can't be read from
+/// the registry.
 pub fn unknown_volumes(spec: &AppSpec, before: &AppSpec) -> Option<LeftBehind> {
     let is_new_generation = spec.unsized_hash() != before.unsized_hash();
     (spec.image.is_oci() && is_new_generation).then(|| LeftBehind {
@@ -143,7 +146,8 @@ fn hidden_by(app: &str, path: &str, old: &StoredVolume) -> LeftBehind {
     }
 }
 
-/// Returns each VOLUME of the image that `spec` keeps and `before` doesn't.
+/// Returns each VOLUME path of the image that `spec` persists and `before` doesn't. The app starts without the data
+/// that it has written there.
 fn unfilled(spec: &AppSpec, before: &AppSpec, facts: &Facts) -> Vec<LeftBehind> {
     let Some(config) = &spec.image.config else {
         return Vec::new();
@@ -174,7 +178,8 @@ fn unfilled(spec: &AppSpec, before: &AppSpec, facts: &Facts) -> Vec<LeftBehind> 
     kept.map(left).collect()
 }
 
-/// Returns each volume that gets another path. A program that still uses the old path starts empty.
+/// Returns each volume or mount whose path, subpath or source changes, or that a new volume partly hides. A program
+/// that still uses the old path starts without its data.
 pub fn new_paths(spec: &AppSpec, before: &AppSpec) -> Vec<LeftBehind> {
     let own = spec.volumes.iter().filter_map(|(name, volume)| {
         let data = volume_name(&before.name, None, name);
@@ -273,7 +278,7 @@ pub fn edited_file(app: &str, path: String) -> LeftBehind {
     LeftBehind { data: path, issue }
 }
 
-/// Warns about each change of a file that `write_once` keeps from the app.
+/// Warns about each changed file that the app won't get, because it has `write_once`.
 pub fn ignored_files(spec: &AppSpec, before: &AppSpec) -> Vec<Issue> {
     let ignored = spec.files.iter().filter(|(path, new)| {
         new.write_once

@@ -1,4 +1,4 @@
-//! Refuses a change that would put a volume into another pool than the one that has its data.
+//! Refuses a change that would put a volume into a different pool from the one that has its data.
 
 use domain_fleet::observation::ObservedVolume;
 use domain_spec::app::{AppSpec, Replicas, Volume, VolumeClass};

@@ -1,4 +1,5 @@
-//! What a check needs to know about the cluster besides the workloads: its server, pools, profiles and other instances.
+//! What the preflight checks need to know about the cluster besides the workloads: its server, pools, profiles and
+//! other instances.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -206,7 +207,7 @@ pub struct ClusterInstance {
     pub devices: Devices,
 }
 
-/// The space in one pool of the new member, in bytes.
+/// The space in one pool of a move's target member, in bytes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PoolSpace {
     pub pool: String,

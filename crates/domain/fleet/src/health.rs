@@ -31,11 +31,11 @@ pub enum Subject {
 pub enum Verdict {
     /// The agent can't reach the workload, which may be healthy.
     Unknown,
-    /// The workload answers, but its endpoint doesn't. The acting agent writes the forward again.
+    /// The workload answers, but its endpoint doesn't. The acting agent rewrites the network forward.
     Misrouted,
     /// The workload has restarted less than `healthy_deadline` ago, and has not passed since.
     Starting,
-    /// The endpoint is still silent after [`Verdict::Misrouted`].
+    /// The endpoint still doesn't answer after [`Verdict::Misrouted`].
     Blocked,
     Unhealthy,
 }
@@ -65,7 +65,7 @@ pub struct Condition {
 }
 
 impl Condition {
-    /// Whether users are known to get no proper answer.
+    /// Whether the verdict shows that clients get no proper answer.
     pub fn is_failing(&self) -> bool {
         self.verdict >= Verdict::Starting
     }
@@ -152,7 +152,8 @@ impl Conditions {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct HealthReport {
-    /// The agent's instance. A copy of that instance has the same key, but another name.
+    /// The name of the agent's instance. It exposes a report in a copy of that instance, which has the same config key
+    /// but another name.
     pub agent: String,
     #[serde(skip)]
     pub member: Option<String>,

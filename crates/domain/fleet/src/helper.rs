@@ -46,7 +46,8 @@ impl Helper {
     }
 }
 
-/// Checks both the name and the description, because a user's instance can have either.
+/// Whether an instance is a helper. Both the name and the description must match, because a user's instance may match
+/// one of them.
 pub fn is_helper(name: &str, description: &str) -> bool {
     let is_id = |id: &str| id.len() >= 8 && id.bytes().all(|digit| digit.is_ascii_hexdigit());
     let has_affixes =

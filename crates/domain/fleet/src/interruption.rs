@@ -1,4 +1,4 @@
-//! Names the apps, addresses and jobs that planned work interrupts, for plans and commands. Each line is a sentence.
+//! Lists the apps, addresses and jobs that planned work interrupts, as sentences for plans and CLI commands.
 
 use domain_spec::app::AppSpec;
 use domain_spec::job::{Action, JobSpec};
@@ -7,7 +7,7 @@ use crate::moves::Phase;
 use crate::store::Fleet;
 use crate::unit::Unit;
 
-/// Describes what else a stop of `apps` interrupts: their addresses and their jobs.
+/// Describes the side effects of stopping `apps` on their addresses and their jobs.
 pub fn of_stop(fleet: &Fleet, apps: &[String]) -> Vec<String> {
     let records = apps.iter().filter_map(|app| fleet.apps.get(app));
     let running = records.filter(|record| !record.must_stay_off());

@@ -1,4 +1,4 @@
-//! The stored entry and runs of a `homelab_job`.
+//! The stored state of a `homelab_job`: its declaration and its runs.
 
 pub mod exec;
 pub mod record;
@@ -22,7 +22,7 @@ pub struct JobRecord {
     /// The values of `secrets_wo`. Each revision has its own.
     pub secrets: Option<Secrets>,
     pub runs: RunRecord,
-    /// Why the record of the runs can't be parsed. No process runs such a job.
+    /// The parse error, if the record of the runs is unreadable. No process runs such a job.
     pub unread: Option<String>,
     /// The output of the last run that has ended.
     pub output: Option<Output>,
@@ -43,7 +43,7 @@ impl JobRecord {
         self.entry.as_ref().map_or(0, |entry| entry.revision)
     }
 
-    /// Returns the first time of the schedule that has had no run. It may be in the past.
+    /// Returns the earliest scheduled time that no run has covered yet. It may be in the past.
     pub fn next_time(&self, in_zone: InZone) -> Option<Moment> {
         let schedule = self.spec()?.schedule.as_ref()?;
         schedule.next_after(self.runs.covered.max(schedule.since), in_zone)
@@ -59,7 +59,8 @@ impl JobRecord {
         }
     }
 
-    /// Returns the last run if it has failed, and no other declaration has replaced the one that an apply has run.
+    /// Returns the last run if it has failed. For a job without a schedule, the failure no longer counts once the
+    /// declaration has changed.
     pub fn failure(&self) -> Option<(&Run, &Outcome)> {
         let (spec, run) = (self.spec()?, self.runs.last.as_ref()?);
         let is_relevant = spec.schedule.is_some() || run.hash == spec.hash();

@@ -1,6 +1,7 @@
-//! What is known about a cluster: the records in the fleet project, and what Incus reports.
+//! The model of a cluster: the records that homelab stores in the profiles of its fleet project, and the state that
+//! Incus reports.
 //!
-//! Each record has the methods that check it and advance it.
+//! Each record has methods that validate it and compute its next state.
 
 pub mod data;
 pub mod facts;

@@ -35,13 +35,13 @@ use crate::store::history::Author;
 use crate::store::record::{IfUnreadable, Record, UnknownFields};
 use crate::volume_copy::VolumeCopy;
 
-/// The most rounds that copy while the app runs.
+/// The maximum number of copy rounds while the app still runs.
 const MAX_ROUNDS: u32 = 3;
 
-/// After a round this short, another one wouldn't shorten the stop.
+/// After a round this short, another one wouldn't reduce the downtime.
 const SHORT_ROUND: Duration = Duration::from_secs(3);
 
-/// How often a move begins again after its process was killed.
+/// How often a move is retried after its process was killed.
 const MAX_RESTARTS: u32 = 2;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -62,16 +62,16 @@ pub struct MoveRecord {
     /// Whether the move empties a member for its evacuation or its reboot. The unit then keeps its home.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub empties_member: bool,
-    /// The run id of the person's process that works on the move. `None` leaves it to the agent.
+    /// The run id of the apply or CLI process that executes the move. `None` leaves it to the agent.
     pub run: Option<String>,
     /// Why the move has failed. The remaining phases bring the app up again.
     pub error: Option<String>,
     /// Why the current phase can't continue.
     pub obstacle: Option<String>,
-    /// Whether to begin again after the clean-up.
+    /// Whether to retry the move after the clean-up.
     pub begins_again: bool,
     pub restarts: u32,
-    /// The ids of the copies whose old volumes can go once the app is healthy.
+    /// The ids of the copies whose old volumes are no longer needed once the app is healthy.
     pub retired: BTreeSet<String>,
     /// The ids of the copies whose old volumes the clean-up retires.
     pub deletable: BTreeSet<String>,
@@ -181,7 +181,7 @@ impl MoveRecord {
                 self.phase = Phase::RollingBack;
             }
             (Phase::Committed, Outcome::Done(_)) => self.phase = Phase::Starting,
-            // A move back that was rolled back leaves the app healthy on the new member, too.
+            // This includes a failed move back: rolling that back also leaves the app healthy on the new member.
             (Phase::Starting | Phase::RollingBack, Outcome::Done(_)) => {
                 self.deletable.append(&mut self.retired);
                 self.phase = Phase::CleaningUp;
@@ -216,11 +216,10 @@ impl MoveRecord {
         (self.phase, self.copy.id, self.copy.rounds) = (phase, now.0.to_string(), 0);
     }
 
-    /// Takes the move over for the process `run`, or with `None` for the agent.
+    /// Takes the move over for the process `run`, or for the agent if `run` is `None`.
     ///
-    /// A refresh of the last process may still be running, so the new process abandons its copies.
-    /// The agent begins the move again.
-    /// A person's process only rolls it back, because it has a move of its own to make.
+    /// A refresh that the previous process started may still be running, so the new process abandons those copies. The
+    /// agent then retries the move. An apply or the CLI only rolls it back, because it has its own move to make.
     pub fn take_over(&mut self, run: Option<String>) {
         if matches!(self.phase, Phase::Copying | Phase::Switching) {
             let noun = self.noun();
@@ -246,17 +245,17 @@ impl MoveRecord {
         !matches!(self.phase, Phase::Copying | Phase::CleaningUp)
     }
 
-    /// Whether the apps run on new volumes, and may still have to leave them.
+    /// Whether the apps run on new volumes, and may still have to be moved back.
     pub fn is_on_trial(&self) -> bool {
         self.phase == Phase::Starting || self.owns_apps() && !self.retired.is_empty()
     }
 
-    /// Returns why this new record must not replace the unit's current one, which another process may have just begun.
+    /// Checks that this new record may replace the unit's current one, which another process may have just created.
     pub fn check_first(&self, fleet: &Fleet) -> Result<(), String> {
         let Some((_, current)) = fleet.moves.get(&self.unit) else {
             return Ok(());
         };
-        // A restore is a way out of a move that waits.
+        // A restore may replace a move that is stuck.
         let is_stuck = self.abandons() || self.restore.is_some() && current.obstacle.is_some();
         if is_stuck || current.phase == Phase::CleaningUp {
             return Ok(());
@@ -271,12 +270,12 @@ impl MoveRecord {
 }
 
 impl Fleet {
-    /// Returns the units that have an unfinished move, or the lock of one.
+    /// Returns the units that have an unfinished move, or that a move still locks.
     pub fn moving_units(&self) -> impl Iterator<Item = Unit> {
         self.moves.keys().chain(&self.locked).cloned()
     }
 
-    /// Returns the move that alone may change `app` now.
+    /// Returns the move that currently has the exclusive right to change `app`.
     pub fn switching_move(&self, app: &str) -> Option<&MoveRecord> {
         let (_, record) = self.moves.get(&Unit::of(self.apps.get(app)?.spec()?))?;
         record.owns_apps().then_some(record)

@@ -1,7 +1,8 @@
-//! The rounds of a standby copy.
+//! Records the rounds of a standby copy. In each round, the agent takes a snapshot of a unit's volumes and refreshes a
+//! set of copies on the standby member.
 //!
-//! A refresh may destroy its target, so a round continues a set of copies only if that is known to be safe. Otherwise it
-//! begins a new set. The old set stays until the new one has two good snapshots.
+//! A refresh may destroy its target, so a round reuses a set only if that is known to be safe. Otherwise it starts a
+//! new set. The old set is kept until the new one has two good snapshots.
 
 pub mod loan;
 mod retention;
@@ -21,8 +22,8 @@ pub struct StandbyState {
     pub copy: VolumeCopy,
     /// Whether a refresh may be running. A refresh that hangs can resume minutes later.
     pub is_refreshing: bool,
-    /// The images that the standby has unpacked for this set, each as `POOL/FINGERPRINT`. A new set may be on a new
-    /// machine with an old name.
+    /// The images that the standby has unpacked for this set, each as `POOL/FINGERPRINT`. They are tracked per set,
+    /// because a new set may be on a new machine that reuses the member's name.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub unpacked: BTreeSet<String>,
 }
@@ -35,7 +36,8 @@ pub struct SnapshotLists {
 }
 
 impl SnapshotLists {
-    /// Returns the snapshots to delete on the copy. If the oldest snapshots differ, Incus 6.0 deletes all on ZFS.
+    /// Returns the snapshots to delete on the copy. If the oldest snapshots of both sides differ, Incus 6.0 deletes all
+    /// snapshots on ZFS.
     pub fn only_on_copy(&self) -> impl Iterator<Item = &String> {
         self.copy.iter().filter(|name| !self.live.contains(name))
     }
@@ -46,7 +48,7 @@ impl SnapshotLists {
 }
 
 impl DataRecord {
-    /// Returns the set of copies that a round from `from` to `to` could continue, as far as the record knows.
+    /// Returns the set of copies that a round from `from` to `to` could reuse, judging only by the record.
     pub fn current_copy(
         &self,
         from: &str,
@@ -81,7 +83,8 @@ impl DataRecord {
                 .as_ref()
                 .is_some_and(|name| list.contains(name))
         };
-        // A refresh would bring a deleted snapshot back, and Incus lists it before its data arrives.
+        // Forget the points whose snapshot is missing on the copy. A refresh would bring that snapshot back, and Incus
+        // lists it before its data has arrived.
         self.points.retain(|one| {
             one.kind != PointKind::Copy
                 || one.set != set
@@ -115,7 +118,7 @@ impl DataRecord {
             || (point.id.clone(), BTreeSet::new()),
             |state| (state.copy.id, state.unpacked),
         );
-        // The last set has never been complete, so it may go before the new one is.
+        // If the previous set never had a good snapshot, it may be deleted before the new one is complete.
         self.incomplete_set = set.filter(|set| {
             *set != id && self.points.iter().all(|one| one.set.as_ref() != Some(set))
         });
@@ -171,8 +174,8 @@ impl DataRecord {
 
     /// Records that all refreshes of the round with the snapshot `point` have ended. `took_ms` is `None` if one failed.
     ///
-    /// `site` is the present state, if the record [has replaced copies](Self::has_replaced_copies). Their rescue volumes
-    /// may have been lost since the restore.
+    /// Pass the current state as `site` if the record [has replaced copies](Self::has_replaced_copies), because their
+    /// rescue volumes may have been lost since the restore.
     pub fn end_round(&mut self, point: &Point, took_ms: Option<u64>, site: Option<&Site>) {
         let is_current = self.pending.get(&PointKind::Copy) == point.snapshot.as_ref();
         let Some(state) = self.standby.as_mut().filter(|_| is_current) else {

@@ -17,14 +17,15 @@ pub enum Creator<'a> {
     Restore(&'a Unit, &'a Point),
 }
 
-/// Whether any of `stored` may have data of the live volume `name`. Otherwise [`check_may_create`] passes in any fleet.
+/// Whether any volume in `stored` may hold data of the live volume `name`. If none does, [`check_may_create`] passes
+/// whatever the fleet's records say.
 pub fn may_exist(name: &str, stored: &[StoredVolume]) -> bool {
     stored
         .iter()
         .any(|one| one.config.get(ORIGIN).unwrap_or(&one.name) == name)
 }
 
-/// Returns why the live volume `name` must not be created empty. Each way to create one passes this check.
+/// Checks that the live volume `name` may be created empty. Every code path that creates one calls this.
 pub fn check_may_create(
     fleet: &Fleet,
     name: &str,
@@ -39,7 +40,8 @@ pub fn check_may_create(
             .find(|one| one.name == name && fleet.is_outdated(one));
         return outdated.map_or(Ok(()), |volume| Err(outdated_reason(volume)));
     };
-    // A restore is the way out of the other refusals, so only a copy that it could use instead counts.
+    // A restore is how users resolve the refusals above. So refuse it only if a copy has the volume, and could be
+    // restored instead.
     let has_volume = |copy: &&Point| {
         let mut volumes = copy.volumes.iter();
         copy.id != point.id
@@ -64,7 +66,7 @@ fn check_no_copy(name: &str, volumes: &[StoredVolume]) -> Result<(), String> {
             && one.config.get(ORIGIN).is_some_and(|origin| origin == name)
     };
     let copies = Vec::from_iter(volumes.iter().filter(is_copy));
-    // The name of a copy has the time at which its set began.
+    // The name of a copy contains the start time of its set, so the highest name is the newest.
     let Some(newest) = copies.iter().max_by_key(|copy| &copy.name) else {
         return Ok(());
     };
@@ -85,7 +87,8 @@ fn outdated_reason(volume: &StoredVolume) -> String {
 }
 
 impl Fleet {
-    /// Whether a failover has replaced this volume. Its name and keys look live again once its successor is lost.
+    /// Whether a failover has replaced this volume. If its replacement is lost, its name and keys make it look live
+    /// again.
     pub fn is_outdated(&self, volume: &StoredVolume) -> bool {
         self.data.keys().any(|unit| self.has_replaced(unit, volume))
     }
@@ -94,7 +97,8 @@ impl Fleet {
         let is_it = |old: &Source| {
             (&old.pool, &old.name) == (&volume.pool, &volume.name)
                 && counter(&volume.config) <= counter(&old.keys)
-                // The agent changes the keys before the name. A volume that was created again has another id.
+                // The agent changes a volume's keys before it renames it, so a role counts as a match. A recreated
+                // volume has another data id.
                 && (volume.config.contains_key(ROLE) || volume.config.get(DATA_ID) == old.keys.get(DATA_ID))
         };
         let mut all = self
@@ -104,7 +108,8 @@ impl Fleet {
         all.any(|stale| stale.member == volume.member && stale.volumes.iter().any(is_it))
     }
 
-    /// Returns why nothing may run on the unit's volumes, or copy them. `stored` has no superseded volumes.
+    /// Fails if one of the unit's volumes is outdated, in which case nothing may run on them or copy them. `stored`
+    /// must not include superseded volumes.
     pub fn check_not_outdated(&self, unit: &Unit, stored: &[StoredVolume]) -> Result<(), String> {
         let outdated = stored.iter().find(|one| self.has_replaced(unit, one));
         outdated.map_or(Ok(()), |volume| Err(outdated_reason(volume)))
@@ -112,7 +117,7 @@ impl Fleet {
 }
 
 impl MoveRecord {
-    /// Names the data that a planned restore leaves out, and that the live volumes don't have either.
+    /// Describes the data that a planned restore leaves out, and that the live volumes don't have either.
     pub fn describe_survivors(&self, site: &Site) -> Vec<String> {
         let (unit, Some(restore)) = (&self.unit, &self.restore) else {
             return Vec::new();

@@ -1,4 +1,4 @@
-//! Records the snapshots before upgrades.
+//! Records the snapshots that are taken before app upgrades, and decides which of them to keep.
 
 use crate::data::DataRecord;
 use crate::data::point::{Point, PointKind};
@@ -8,8 +8,8 @@ use crate::unit::Unit;
 pub const KEPT_UPGRADES: usize = 3;
 
 impl DataRecord {
-    /// Adds the snapshot of the apply `run`. The one before a failed upgrade stays until an upgrade succeeds, and
-    /// each app keeps the newest one with its previous image.
+    /// Adds the snapshot that the apply `run` has taken. The snapshot from before a failed upgrade is kept until an
+    /// upgrade succeeds. Each app also keeps the newest snapshot that has its previous image.
     pub fn add_upgrade(&mut self, point: Point, run: &str, fleet: &Fleet, unit: &Unit) {
         let is_settled = !fleet.has_unfinished_job(unit)
             && unit.apps(fleet).iter().all(|app| {
@@ -36,7 +36,8 @@ impl DataRecord {
         self.add_point(point, KEPT_UPGRADES, &kept);
     }
 
-    /// Notes that these snapshots have stayed with the old volumes of a move, which have the id `set` in their names.
+    /// Records that these snapshots stayed on the old volumes after a move. Those volumes have the id `set` in their
+    /// names.
     pub fn note_snapshots_in(&mut self, set: Option<&str>, snapshots: &[String]) {
         for point in &mut self.points {
             if point.set.is_none() && point.snapshot.iter().any(|name| snapshots.contains(name)) {

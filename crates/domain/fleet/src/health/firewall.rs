@@ -23,7 +23,8 @@ pub struct Firewall {
 }
 
 impl Firewall {
-    /// Whether `status` needs this result. An isolation counts only with evidence.
+    /// Whether the agent publishes this result for `homelabctl status`. That includes working isolation, because the
+    /// status assumes none without a probe result.
     pub fn is_published(self) -> bool {
         self.isolation != Rules::Unknown || self.incus == Rules::Missing
     }

@@ -1,7 +1,8 @@
-//! The commands that run a job inside an app, and stop it. The user's words are arguments, and never part of a script.
+//! Builds the commands that run a job inside an app's workload, and that stop it. The user's command is passed as
+//! arguments, and never becomes part of a script.
 //!
-//! Incus forgets an exit code seconds after the command has ended, but keeps its output. So a shell writes the run's id and
-//! the exit code to stderr, where any later process finds them.
+//! Incus forgets an exit code seconds after the command has ended, but keeps its output. So a wrapper shell writes the
+//! run's id and the exit code to stderr, where any process can read them later.
 
 use domain_spec::app::oci::exit::ExitCode;
 use domain_spec::job::Exec;
@@ -23,14 +24,14 @@ const SIGNAL: &str = r#"cd /proc && for file in $(grep -ls "$0" [0-9]*/environ);
 pub enum Progress {
     #[default]
     Unknown,
-    /// LXC has given the start up, for this reason.
+    /// LXC has failed to start the container, for this reason.
     NotStarted(String),
     Begun,
     Exited(ExitCode),
 }
 
 impl Progress {
-    /// Reads the stderr of some command in the workload of `run`.
+    /// Parses the stderr of a command in the workload of `run`. The output of any other command yields `Unknown`.
     pub fn from_stderr(stderr: &str, run: &Run) -> Self {
         let mut lines = stderr.lines();
         if lines.next() != Some(&run.id) {

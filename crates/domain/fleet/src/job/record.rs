@@ -1,5 +1,5 @@
-//! The profiles `runs.<job>.r<N>` and `output.<job>`. A process creates the next number of the first before each step of a
-//! run, so only one process starts a run.
+//! The records of a job's runs, stored in the profiles `runs.<job>.r<N>` and `output.<job>`. Before each step of a run,
+//! a process creates the `runs` profile with the next number. Only one process can succeed, so only one starts the run.
 
 use core::fmt;
 use core::time::Duration;
@@ -22,7 +22,7 @@ pub struct RunRecord {
     pub current: Option<Run>,
     /// The last run that has ended, except for abandoned ones.
     pub last: Option<Run>,
-    /// Each time of the schedule up to this one has had its run.
+    /// All scheduled times up to this one are covered by a run.
     pub covered: Moment,
     pub success: Option<Success>,
     #[serde(flatten)]
@@ -45,7 +45,7 @@ impl Record for RunRecord {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Success {
     pub hash: String,
-    /// The owner of the job's stack or app. One that is created again has another owner, and may have other data.
+    /// The owner id of the job's stack or app. A recreated stack or app has another owner, and may have other data.
     pub unit_owner: Option<String>,
 }
 
@@ -65,7 +65,7 @@ pub struct Run {
     /// For a command: its app, and the start time of the workload.
     pub exec: Option<(String, String)>,
     pub member: Option<String>,
-    /// The id of the person's process that has begun the run; `None` for the agent.
+    /// The id of the apply or CLI process that started the run; `None` for the agent.
     pub process: Option<String>,
     pub by: String,
     pub began_at: Moment,
@@ -81,7 +81,7 @@ pub struct Run {
 #[serde(rename_all = "lowercase")]
 pub enum Trigger {
     Apply,
-    /// The first time of the schedule that the run covers.
+    /// A scheduled run, with the earliest scheduled time that it covers.
     Schedule(Moment),
     /// `homelabctl run`.
     Manual,
@@ -96,7 +96,7 @@ pub enum Stage {
     Guarding,
     /// The run may have started. No process starts it again.
     Running,
-    /// Any process stops the run, saves its output, and deletes its container.
+    /// The run has its outcome. Any process may now stop it, save its output, and delete its container.
     Ended(Outcome, Moment),
 }
 
@@ -106,7 +106,7 @@ pub enum Outcome {
     Exited(ExitCode),
     TimedOut(u64),
     NotStarted(String),
-    /// The run may have done a part of its work, or all of it.
+    /// The result is unknown. The run may have done part of its work, or all of it.
     Lost(String),
     /// A person has stopped the run, or has destroyed the job.
     Cancelled,
@@ -119,7 +119,7 @@ impl Outcome {
         matches!(self, Self::Exited(exit) if exit.code == 0)
     }
 
-    /// Begins the sentence that says what to do after a failure.
+    /// Returns the first part of the advice that follows a failure.
     pub fn remedy(&self) -> &'static str {
         match self {
             Self::TimedOut(_) => "Correct the cause or raise `timeout`",
@@ -128,7 +128,7 @@ impl Outcome {
     }
 }
 
-/// Completes a sentence that begins with the job.
+/// Formats the outcome as the rest of a sentence whose subject is the job.
 impl fmt::Display for Outcome {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -166,8 +166,8 @@ impl Run {
         Duration::from_secs(self.timeout_seconds)
     }
 
-    /// Returns the run as the record has it before its start. The agent enforces the timeout by its own clock, so a person's
-    /// slow clock must not count.
+    /// Returns the run as it is stored just before it starts. The agent enforces the timeout by its own clock, so the
+    /// start time is never earlier than its last heartbeat, even if the caller's clock is slow.
     #[must_use]
     pub fn starting(&self, fleet: &Fleet, now: Moment) -> Self {
         Self {
@@ -197,7 +197,7 @@ impl RunRecord {
         let Some(run) = run.filter(|run| run.outcome() != Some(&Outcome::Abandoned)) else {
             return next;
         };
-        // One run makes up for all times that have passed before its start.
+        // One run covers all scheduled times that have passed before its start.
         if let Trigger::Schedule(time) = run.trigger {
             next.covered = run.started_at.unwrap_or(run.began_at).max(time);
         }
@@ -211,7 +211,7 @@ impl RunRecord {
         next
     }
 
-    /// Returns the record for a job that succeeds a destroyed one of the same name.
+    /// Returns the record for a new job that has the name of a destroyed one.
     #[must_use]
     pub fn without_results(&self) -> Self {
         Self {
@@ -239,7 +239,7 @@ impl Record for Output {
 }
 
 impl Output {
-    /// The bytes that stay of a run. Each pass of the agent reads them.
+    /// The number of output bytes that are kept of a run. The agent reads them in every pass.
     pub const LIMIT: usize = 64 << 10;
 
     /// Keeps the whole lines at the end of `text`.

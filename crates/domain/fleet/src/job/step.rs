@@ -1,4 +1,5 @@
-//! Decides the next step of a run that any process may follow, and which containers earlier runs have left.
+//! Decides the next step for a process that monitors a job's run, which need not be the process that started it. Also
+//! finds the containers that earlier runs have left behind.
 
 use core::time::Duration;
 
@@ -12,7 +13,7 @@ use crate::store::rollout_record::truncate_error;
 use crate::unit::Unit;
 use crate::view::{self, FleetView};
 
-/// How long a request to start a run may be under way.
+/// How long a request to start a run may be in flight.
 const START_TIME: Duration = Duration::from_secs(60);
 
 /// How long the list of instances may lag behind the record.
@@ -27,14 +28,15 @@ pub enum Step {
     CleanUp,
 }
 
-/// What the following process knows besides the fleet.
+/// What the process that monitors a run knows besides the fleet.
 #[derive(Debug, Clone, Default)]
 pub struct Follower {
-    /// How long it has followed the run.
+    /// How long the process has monitored the run.
     pub elapsed: Duration,
     /// How long the status of the run's instance has been the same.
     pub unchanged_for: Duration,
-    /// Only the agent's clock dates the runs of other processes.
+    /// Whether the process is the agent. Only the agent uses its clock to compute the age of a run that another process
+    /// started.
     pub is_agent: bool,
     /// What the log of a stopped container or the output of a command says.
     pub progress: Progress,
@@ -78,13 +80,14 @@ impl Run {
         let is_destroyed = !view.fleet.has_job(job);
         match self.stage {
             Stage::Ended(..) => return Step::CleanUp,
-            // Only the process that has begun the run starts it, and only after it has stored the next stage.
+            // Abandoning is safe: only the process that began the run starts it, and only after it has stored the next
+            // stage.
             Stage::Preparing | Stage::Guarding => return Step::End(Outcome::Abandoned),
             Stage::Running => {}
         }
         let lost = |reason: String| Step::End(Outcome::Lost(reason));
         if let Some(member) = self.offline_member(view) {
-            // A member that has only lost its cable still runs the job.
+            // An offline member may only have lost its network, and still be running the job.
             return if is_destroyed || self.is_cut_off(view, member) {
                 lost(format!("member {member} has failed"))
             } else {
@@ -98,7 +101,7 @@ impl Run {
                 lost(format!("{} is gone", self.instance))
             };
         };
-        // The log of a container that has never started is that of an earlier one with its name.
+        // Ignore the log of a container that has never started: it belongs to an earlier container of the same name.
         if self.exec.is_some() || workload.ever_started {
             match &follower.progress {
                 Progress::Exited(code) => return Step::End(Outcome::Exited(*code)),
@@ -120,7 +123,7 @@ impl Run {
         let age = age.map_or(Duration::ZERO, |at| view.now.since(at));
         match (has_started, is_interrupted) {
             (false, _) if follower.elapsed < START_TIME => Step::Wait,
-            // The output of a command may have been deleted.
+            // The command may still have run, because its output may have been deleted.
             (false, _) if self.exec.is_some() => lost("its start was interrupted".to_owned()),
             (false, _) => Step::End(Outcome::Abandoned),
             // Incus lists a container as stopped while it starts.
@@ -131,7 +134,8 @@ impl Run {
             (true, false) if age.max(follower.elapsed) > self.timeout() => {
                 Step::End(Outcome::TimedOut(self.timeout_seconds))
             }
-            // A migration must not stop half-way. OpenTofu also destroys a job to repeat its interrupted create.
+            // Don't cancel a run that an apply started, because a migration must not stop half-way. OpenTofu also
+            // destroys a job just to retry its interrupted create.
             (true, false) if is_destroyed && self.trigger != Trigger::Apply => {
                 Step::End(Outcome::Cancelled)
             }
@@ -139,7 +143,8 @@ impl Run {
         }
     }
 
-    /// Whether the run can no longer reach anything, although its member is only known to be offline.
+    /// Whether a run on an offline member can no longer affect anything: the member is confirmed to be off, or the
+    /// run's unit has failed over.
     fn is_cut_off(&self, view: &FleetView<'_>, member: &str) -> bool {
         let has_failed_over = |unit: &Unit| {
             let data = view.fleet.data_of(unit);
@@ -148,7 +153,7 @@ impl Run {
         fence::is_confirmed(view, member) || self.unit.as_ref().is_some_and(has_failed_over)
     }
 
-    /// Whether Incus on the member of the run doesn't answer, so that the list says nothing about the instance.
+    /// Whether Incus on the run's member doesn't answer, so that the instance list says nothing about the instance.
     fn is_silent(&self, view: &FleetView<'_>, job: &str) -> bool {
         let observation = self.observation(view, job);
         let mut members = view.members.iter();
@@ -162,7 +167,8 @@ impl Run {
 }
 
 impl Outcome {
-    /// Judges a start that Incus has reported as failed. It also does that for a program that exits at once.
+    /// Returns the outcome of a start that Incus reported as failed. Returns `None` if the program ran and exited at
+    /// once, which Incus also reports as a failed start.
     pub fn of_failed_start(error: &str, log: &str) -> Option<Self> {
         let reason = match Progress::from_log(log) {
             Progress::Exited(_) => return None,
@@ -188,13 +194,14 @@ fn start_failure(error: &str, log: &str) -> String {
         .unwrap_or_else(|| truncate_error(format!("{error}\n{}", exit::start_errors(log)).trim()))
 }
 
-/// Returns the containers of the runs of `job` that have ended. Their member was offline at that time.
+/// Returns the leftover containers of finished runs of `job`. They remain if their member was offline when the run
+/// ended.
 pub fn leftovers<'a>(view: &'a FleetView<'_>, job: &str) -> Vec<&'a str> {
     let Some((record, observation)) = view.fleet.jobs.get(job).zip(view.jobs.get(job)) else {
         return Vec::new();
     };
     let current = record.runs.current.as_ref().map(|run| run.number);
-    // The list may be newer than the record, and so have the container of a later run.
+    // The instance list may be newer than the record, and so include the container of a later run.
     let ended = observation.workloads.iter().filter(|one| {
         one.status.is_reachable()
             && one.generation <= record.runs.count

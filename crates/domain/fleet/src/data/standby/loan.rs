@@ -1,7 +1,7 @@
-//! Lends the standby's set of copies to a move, which then sends only the changes since the last round.
+//! Lends the standby's set of copies to a move, which then sends only the changes since the last copy round.
 //!
-//! The loan is on record as a round that never ends. So no later round continues the set, even if a refresh of the
-//! move hangs. The good copies in the set stay restorable.
+//! The loan is recorded as a round that never ends. That keeps later rounds from reusing the set, even if one of the
+//! move's refreshes hangs. The good copies in the set stay restorable.
 
 use core::time::Duration;
 
@@ -16,13 +16,15 @@ use crate::store::Fleet;
 use crate::unit::Unit;
 use crate::volume_copy::{Source, VolumeCopy};
 
-/// How long a move or a reboot waits for a running round. The record of a killed round looks the same.
+/// How long a move or a reboot waits for a running round. The wait needs a timeout, because a killed round looks the
+/// same in the record.
 pub const ROUND_WAIT: Duration = Duration::from_secs(60);
 
-/// Tells the snapshots of a loan from those of a round.
+/// The part of a snapshot's name that distinguishes a loan from a regular round.
 const MARK: &str = "-move-";
 
-/// A set of copies that only one move refreshes. It ends with the process, because a takeover rolls the move back.
+/// A set of copies that only one move may refresh. The loan ends with the move's process, because a process that takes
+/// over rolls the move back.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StandbyLoan {
     pub set: VolumeCopy,

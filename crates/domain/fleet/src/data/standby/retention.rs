@@ -1,18 +1,20 @@
-//! Decides which good copies stay. Incus doesn't sync a copy to disk, so a power cut can damage the recent ones.
+//! Decides which good standby copies to keep. Incus doesn't sync a copy to disk, so a power cut can damage the recent
+//! ones.
 
 use core::time::Duration;
 
 use crate::data::DataRecord;
 use crate::data::point::{Point, PointKind};
 
-/// This many of the newest copies stay.
+/// The number of newest copies that are always kept.
 const NEWEST: usize = 2;
 
 /// After this time, the standby's kernel has written a copy to disk.
 const SYNC_TIME: Duration = Duration::from_secs(60);
 
 impl DataRecord {
-    /// Adds a good copy. Besides the newest ones, keeps the last copy that is on disk, and the next one that will be.
+    /// Adds a good copy. Besides the newest copies, keeps the newest one that is already on disk, and the one that will
+    /// reach the disk next.
     pub(super) fn add_copy(&mut self, new: Point) {
         let arrival = |point: &Point| {
             point

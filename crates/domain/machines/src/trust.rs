@@ -1,7 +1,8 @@
-//! The client certificates that a `homelab_trust` makes the cluster trust.
+//! Manages the client certificates that the cluster trusts, as a `homelab_trust` declares them.
 //!
-//! An apply first adds the declared certificates to the `TrustRecord`, then trusts them, and removes the retired ones
-//! last. So it can stop at any request: every key that worked before still works, or its successor does.
+//! An apply first adds the declared certificates to the `TrustRecord`, then trusts them, and revokes the retired (no
+//! longer declared) ones last. So it is safe to interrupt at any request: every key that worked before still works, or
+//! its replacement does.
 
 pub mod check;
 pub mod declared;
@@ -16,12 +17,13 @@ use domain_fleet::store::trust::TrustKind;
 use domain_spec::value::moment::Moment;
 use serde::{Deserialize, Serialize};
 
-/// Who the cluster trusts now. The provider saves this for the next plan.
+/// The certificates that the cluster trusts now. The provider saves this for the next plan.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObservedTrust {
     /// The trust store of Incus, by fingerprint.
     pub store: BTreeMap<String, StoreEntry>,
-    /// The fingerprints that the fallback listener of IncusOS trusts, for each member that has one and answers.
+    /// For each reachable member with a fallback listener, the fingerprints that the listener trusts. IncusOS starts
+    /// that listener if Incus fails.
     pub fallback: BTreeMap<String, BTreeSet<String>>,
     /// The members that are not online.
     pub offline: BTreeSet<String>,

@@ -1,6 +1,9 @@
-//! Refuses a short `standby.every` or an automatic failover that the cluster or the apps can't provide.
+//! Validates the `standby` of a unit (an app, or a stack with its apps). The standby is the member that gets scheduled
+//! copies of the unit's data. The checks refuse a short `standby.every` or an automatic failover if the cluster or the
+//! apps can't support it.
 //!
-//! A stack and its apps are separate resources. Each is checked against the other, so the later one is refused.
+//! A stack and its apps are separate resources. Each is checked against the other, so the one that is applied later is
+//! refused.
 
 mod lease;
 #[cfg(test)]
@@ -21,11 +24,11 @@ use domain_workloads::unpack::declared_root_pool;
 
 pub use lease::check_declared;
 
-/// A majority must remain when one member fails.
+/// The minimum cluster size for an automatic failover. A majority must remain when one member fails.
 const MIN_MEMBERS: usize = 3;
 
-/// Checks the members and the agents, if `protection` turns the automatic failover on. A later removal of a member
-/// therefore blocks no apply.
+/// Checks that the members and the agents support an automatic failover. Runs only when `protection` turns it on, so a
+/// later removal of a member doesn't block applies.
 pub fn check_fleet(
     unit: &Unit,
     protection: &Protection,
@@ -107,7 +110,8 @@ pub fn check_app(
     issues
 }
 
-/// Like [`check_app`], against the published stack and its published apps. Also checks the app of the agents.
+/// Like [`check_app`], against the stack and its apps as they are stored in `fleet`. Also checks `primary` of the agent
+/// app.
 pub fn check_app_in_fleet(spec: &AppSpec, fleet: &Fleet, facts: &Facts) -> Vec<Issue> {
     let stack = spec
         .stack
@@ -131,7 +135,8 @@ pub fn check_stack(stack: &StackSpec, fleet: &Fleet, facts: &Facts) -> Vec<Issue
     );
     let pools = pools(Some(stack), &apps, facts);
     let mut issues = Vec::from_iter(check_interval(&unit, standby, &pools, facts));
-    // OpenTofu applies a stack before its apps, so a refusal at other times would block the correction of an app.
+    // Check only when the automatic failover is being turned on. OpenTofu applies a stack before its apps, so a refusal
+    // at other times would block the apply that corrects an app.
     if stack.protection.has_auto_failover() && !fleet.has_auto_failover(&unit) {
         issues.extend(lease::check_project(&unit, facts));
         let containers = apps.iter().copied().chain(fleet.jobs_of(&stack.name));
@@ -147,7 +152,7 @@ pub fn check_stack(stack: &StackSpec, fleet: &Fleet, facts: &Facts) -> Vec<Issue
     issues
 }
 
-/// Refuses a new `primary` of the agents while a unit fails over automatically.
+/// Refuses `primary` on the agent app while any unit has an automatic failover.
 pub fn check_primary(spec: &AppSpec, fleet: &Fleet) -> Option<Issue> {
     spec.primary.as_ref()?;
     let mut units = fleet.protected_units().into_iter();
@@ -162,7 +167,7 @@ pub fn check_primary(spec: &AppSpec, fleet: &Fleet) -> Option<Issue> {
     ))
 }
 
-/// Returns the specs of the apps that stay in a stack.
+/// Returns the specs of a stack's apps, except those that are destroyed or are leaving the stack.
 pub fn published_apps<'a>(stack: &'a str, fleet: &'a Fleet) -> Vec<&'a AppSpec> {
     let present = fleet
         .apps_of(stack)
@@ -186,7 +191,7 @@ fn pools(stack: Option<&StackSpec>, apps: &[&AppSpec], facts: &Facts) -> Vec<Str
         .collect()
 }
 
-/// Refuses an interval below a minute if each copy freezes the workloads.
+/// Refuses an interval below a minute if the workloads have to be frozen for each copy.
 fn check_interval(
     unit: &Unit,
     standby: &Standby,
@@ -213,7 +218,7 @@ fn check_interval(
     ))
 }
 
-/// Returns the warning of a plan that turns the automatic failover on.
+/// Returns the warning about the costs of an automatic failover, for a plan that turns it on.
 pub fn price(unit: &Unit) -> Issue {
     Issue::new(
         at("standby", "failover"),

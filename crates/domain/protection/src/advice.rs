@@ -1,4 +1,5 @@
-//! The checks of a plan that need the cluster, and its warnings about data that nothing protects.
+//! Plan-time checks of the data protection (snapshots, standby copies and backups) that need facts from the cluster.
+//! Also warns about data that nothing protects.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +11,7 @@ use domain_spec::protection::Protection;
 use domain_spec::value::issue::{Issue, attribute};
 use domain_workloads::rollout::relocation::ties;
 
-/// Refuses a protection that can't work. `members` are the names of the cluster's members.
+/// Refuses protection settings that can't work on this cluster. `members` are the names of the cluster's members.
 pub fn check(protection: &Protection, members: &BTreeSet<String>, facts: &Facts) -> Vec<Issue> {
     let mut issues = Vec::new();
     if let Some(standby) = &protection.standby {
@@ -86,7 +87,7 @@ pub fn slow_pools<'a>(
     ))
 }
 
-/// Warns about a ZFS pool among `pools` for which Incus reports too little data.
+/// Warns if one of `pools` is a ZFS pool for which Incus reports too low a disk usage.
 pub fn wrong_usage<'a>(pools: impl IntoIterator<Item = &'a str>, facts: &Facts) -> Option<Issue> {
     let lacks_key = |name: &&str| {
         facts
@@ -104,7 +105,7 @@ pub fn wrong_usage<'a>(pools: impl IntoIterator<Item = &'a str>, facts: &Facts) 
     ))
 }
 
-/// Names the data of an app that no copy and no backup of its unit covers.
+/// Warns about the data of an app that the copies and backups of its unit leave out.
 pub fn uncovered(spec: &AppSpec, protection: &Protection) -> Option<Issue> {
     let folders = spec
         .mounts

@@ -1,9 +1,12 @@
-//! Decides who starts a workload after its member boots.
+//! Decides whether Incus or the agent starts a workload after its member boots.
 //!
-//! A member that returns after a failover must not start its old workload. Incus starts workloads before it accepts a
-//! request to stop them. So a workload with a standby has its autostart off, and the agent starts it. So does
-//! one with a backup in a cluster, which a person may restore elsewhere.
-//! The same holds while a move starts a workload, because an abort may leave its member, and while an app is stopped.
+//! A member that returns after a failover must not start its old workload. But Incus starts workloads before it accepts
+//! a request to stop them. So the Incus autostart is turned off, and starts are left to the agent, for:
+//!
+//! - a workload with a standby, the member that it can fail over to;
+//! - a workload in a cluster that has a backup, which the user may restore on another member;
+//! - a workload that a move is starting, because an abort may abandon it on its member;
+//! - the workloads of a stopped app.
 
 pub mod record;
 
@@ -27,14 +30,14 @@ pub struct Change {
 }
 
 impl Change {
-    /// Whether the change lets Incus start the workload again.
+    /// Whether the change hands the autostart back to Incus.
     pub fn gives_back(&self) -> bool {
         self.keys.get(AUTOSTART_KEY).is_some_and(String::is_empty)
     }
 }
 
-/// Returns the keys that keep a stopped workload off at a boot, and the values that a rollback gives back.
-/// `own` is the workload's config, and `expanded` includes its profiles.
+/// Returns the config keys that keep Incus from starting a stopped workload at boot, and the old values that a rollback
+/// restores. `own` is the workload's config, and `expanded` includes its profiles.
 pub fn disable(own: &Config, expanded: &Config) -> (Config, Config) {
     let (mut keys, mut saved) = (Config::new(), Config::new());
     if own.get(LAST_POWER).is_some_and(|power| power == "RUNNING") {
@@ -56,9 +59,10 @@ pub fn restore(own: &Config, saved: Config) -> Config {
     saved
 }
 
-/// Returns why `unit` must not start elsewhere while its member `home` is offline.
+/// Fails if the offline member `home` would start `unit` when it returns. The unit must then not start elsewhere.
 pub fn check_off(fleet: &Fleet, unit: &Unit, home: &str) -> Result<(), String> {
-    // A copy begins only once the autostart is off, and `stale_standbys` covers an autostart that has come back.
+    // A standby state proves that the autostart is off, because a copy begins only after that. If the autostart has
+    // been turned on again since, `stale_standbys` has the state deleted.
     let is_taken_over = fleet.agent().is_some()
         && fleet
             .data_of(unit)
@@ -72,10 +76,10 @@ pub fn check_off(fleet: &Fleet, unit: &Unit, home: &str) -> Result<(), String> {
     ))
 }
 
-/// Returns the standby states that an apply of `applied` must delete before it publishes.
+/// Returns the standby states that an apply of `applied` must delete before it publishes its revision.
 ///
-/// An unfinished removal of the agent or of a standby leaves the state, although Incus may have the autostart back. If
-/// the apply declares either again, [`check_off`] would trust that state.
+/// An unfinished removal of the agent or of a standby leaves the state behind, although the Incus autostart may be on
+/// again. If the apply declares the agent or the standby again, [`check_off`] would wrongly rely on that state.
 pub fn stale_standbys<'a>(fleet: &'a Fleet, applied: &Unit) -> Vec<(&'a Unit, &'a StandbyState)> {
     let has_agent = fleet.agent().is_some();
     let is_stale = |unit: &Unit| {
@@ -101,7 +105,7 @@ pub fn changes(record: &AppRecord, observation: &Observation) -> Vec<Change> {
         ) {
             (true, false) => keys(spec),
             (false, true) => {
-                // With `true`, Incus would start a replaced workload beside its successor.
+                // Don't restore `true` on a replaced workload, because Incus would start it next to its successor.
                 let declared = spec
                     .workload
                     .config

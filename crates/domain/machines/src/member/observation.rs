@@ -67,12 +67,12 @@ pub struct Member {
     pub instances: BTreeSet<String>,
     /// The member's workloads of per-node apps, which can't move to another member.
     pub workloads: BTreeSet<String>,
-    /// The apps and stacks on the member that need a move of their own to leave it, and allow its stop. Each has the
-    /// names of its volumes there.
+    /// The apps and stacks that an evacuation takes off the member with a separate move each, and that may be stopped
+    /// for it. Each maps to the names of its volumes on the member.
     pub movable: BTreeMap<Unit, BTreeSet<String>>,
-    /// The standby copies on the member. Only a removal reads them.
+    /// The standby copies on the member. They are only read for a removal.
     pub copies: Vec<StandbyCopy>,
-    /// A unit whose copy to the member is running. Only a removal reads it.
+    /// An app or a stack whose data is being copied to the member now. It is only read for a removal.
     pub receives: Option<Unit>,
     /// The fingerprints of images that only this member has. Incus reveals them only when it refuses a removal.
     pub sole_images: BTreeSet<String>,
@@ -80,12 +80,12 @@ pub struct Member {
     pub busy_volumes: BTreeSet<String>,
 }
 
-/// A volume or a root disk to which the agent copies the data of a unit.
+/// A volume or a root disk to which the agent copies the data of a unit (an app or a stack).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StandbyCopy {
     pub unit: Unit,
     pub volume: StoredVolume,
-    /// Whether another online member has the live data, so that the copy may go.
+    /// Whether another online member has the live data, so that the copy may be deleted.
     pub is_spare: bool,
 }
 
@@ -115,7 +115,7 @@ pub struct MemberServer {
     pub initializing: bool,
     /// Whether this version supports `storage.logs_volume`. Incus 6.0 does not.
     pub supports_logs_volume: bool,
-    /// The settings of IncusOS, as far as they were read.
+    /// The IncusOS settings that have been read, which may not be all of them.
     pub os: OsSettings,
     /// The server configuration, including the member-specific keys.
     pub config: BTreeMap<String, String>,

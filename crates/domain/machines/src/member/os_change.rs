@@ -1,21 +1,23 @@
-//! Decides what a change of the settings of IncusOS needs besides its request.
+//! Decides what else has to happen when a member's IncusOS settings change: a restart of Incus, or a handover of the
+//! member's service addresses.
 
 use domain_fleet::member::os::{OsSettings, Section};
 use serde_json::Value;
 
-/// The applications of IncusOS that are Incus itself.
+/// The names of the IncusOS applications that provide Incus.
 pub const INCUS_APPLICATIONS: [&str; 2] = ["incus", "incus-lts-7.0"];
 
-/// IncusOS replaces a whole section, so this has all of its values.
+/// A change to one section of the settings. It holds all values of the section, because IncusOS replaces a section as a
+/// whole.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SectionChange {
     pub config: Value,
-    /// Incus learns only at its start whether there is a proxy.
+    /// Whether Incus must restart. It checks only at startup whether a proxy is configured.
     pub restarts_incus: bool,
 }
 
 impl SectionChange {
-    /// Changes only the declared values of the member's config `before`.
+    /// Applies the declared values to `before`, the member's current config, and keeps all other values.
     pub fn new(settings: &OsSettings, section: Section, before: &Value) -> Self {
         let mut config = before.clone();
         settings.write(section, &mut config);
@@ -27,7 +29,8 @@ impl SectionChange {
     }
 }
 
-/// Whether the member must hand its addresses over first, because IncusOS creates its interfaces again.
+/// Whether the change makes IncusOS recreate its network interfaces. If so, the member must first hand its service
+/// addresses over to other members.
 pub fn interrupts_network(section: Section) -> bool {
     section == Section::Network
 }

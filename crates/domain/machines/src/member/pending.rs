@@ -1,4 +1,5 @@
-//! Decides where the agent looks for a machine that has yet to join.
+//! Helps the agent find a pending member on the network. A pending member is a machine with `wait = false` that the
+//! agent has not joined to the cluster yet.
 
 use std::net::Ipv4Addr;
 
@@ -24,7 +25,8 @@ impl Waiting {
     }
 }
 
-/// Returns the addresses that a search tries: the other hosts of the subnet, or of the /22 around `own`.
+/// Returns the addresses to scan: all other hosts in the subnet of `own`. A larger subnet is cut to the /22 around
+/// `own`.
 pub fn search_range(own: Ipv4Net) -> Vec<Ipv4Addr> {
     let range = Ipv4Net::new(own.addr(), own.prefix_len().max(SHORTEST_PREFIX));
     range

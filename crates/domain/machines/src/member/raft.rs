@@ -1,15 +1,17 @@
-//! Decides whether the address of a joining machine may be removed from the nodes of the cluster's database.
-//! A join that has stopped half-way leaves its address there, and the next join from that address then fails too.
+//! Decides whether a joining machine's address may be removed from the Raft nodes of the Incus database. An interrupted
+//! join leaves its address there, which makes the next join from that address fail too.
 
 use domain_fleet::member::address::parse_address;
 use domain_fleet::observation::{Status, Workload};
 
 use super::observation::Roles;
 
-/// The agent's command that removes a node. Incus allows that only on the leader's own socket.
+/// The command in the agent's container that removes a Raft node. Incus allows the removal only through the local
+/// socket of the database leader.
 pub const REMOVE_RAFT_NODE: &str = "/sbin/remove-raft-node";
 
-/// Returns the agent that can remove a node: the one on the leader. Each member comes with its roles.
+/// Returns the running agent on the database leader, the only one that can remove a Raft node. `members` holds the name
+/// and the roles of each member.
 pub fn remover<'a, 'm>(
     members: impl IntoIterator<Item = (&'m str, Roles)>,
     agents: &'a [Workload],
@@ -20,7 +22,7 @@ pub fn remover<'a, 'm>(
         .find(|one| one.status == Status::Running && one.member.as_deref() == Some(leader))
 }
 
-/// Refuses the address of a listed member.
+/// Fails if `address` is invalid or belongs to a listed member.
 pub fn check_stale<'a>(
     address: &str,
     member_urls: impl IntoIterator<Item = &'a str>,

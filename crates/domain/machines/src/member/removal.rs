@@ -58,7 +58,8 @@ pub fn removal(
     }
 }
 
-/// Like [`removal`], for a machine that the agent has not joined. A member that has taken its name stays.
+/// Like [`removal`], for a machine that the agent has not joined. It only revokes an unused join token, so another
+/// member that has taken the name is not removed.
 pub fn before_join(spec: &MemberSpec, observation: &Observation) -> Removal {
     let token = observation
         .cluster
@@ -160,7 +161,7 @@ fn decide_online(
     let names = |set: &BTreeSet<String>| set.iter().cloned().collect::<Vec<_>>();
     let (ours, mut foreign) = volumes(spec, cluster, member);
     let movable = || member.movable.iter().filter(|_| applied.evacuate);
-    // The copy of a unit that moves away is checked again after that move.
+    // Don't let the copy of a unit that will move away block the removal yet. It is checked again after the move.
     let copies = Vec::from_iter(member.copies.iter().filter_map(|copy| {
         (copy.is_spare || movable().any(|(unit, _)| *unit == copy.unit)).then_some(&copy.volume)
     }));
@@ -168,7 +169,7 @@ fn decide_online(
         let live = movable().flat_map(|(_, volumes)| volumes);
         live.chain(copies.iter().map(|copy| &copy.name))
     };
-    // The copy of a root disk is an instance.
+    // A copy of a root disk is stored as an Incus instance, so don't count it among the user's instances.
     let mut instances = member.instances.clone();
     for copy in &copies {
         instances.retain(|name| copy.config.get(carrier::INSTANCE) != Some(name));
@@ -244,8 +245,8 @@ fn delete_next_workload(member: &Member) -> Option<Removal> {
     }))
 }
 
-/// The copies go last, and in one step. So they protect their apps if the removal is refused, and the agent has little
-/// time to make new ones.
+/// Returns the step that deletes the spare standby copies. They are deleted last, so that they still protect their apps
+/// if the removal is refused. One step deletes them all, so that the agent has little time to make new ones.
 fn delete_copies(member: &Member) -> Option<Removal> {
     if let Some(unit) = &member.receives {
         return Some(Removal::Wait(Waiting::Copy(unit.clone())));

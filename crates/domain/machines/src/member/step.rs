@@ -62,7 +62,7 @@ pub enum Step {
         pool: String,
         volume: String,
     },
-    /// Delete a cache of restic.
+    /// Delete a volume that holds a restic cache.
     DeleteCache(super::observation::Volume),
     /// Delete standby copies on the member `name`.
     DeleteCopies {

@@ -1,4 +1,4 @@
-//! Checks the declared certificates against those that the cluster trusts.
+//! Validates the certificates that a `homelab_trust` declares against those that the cluster already trusts.
 
 use domain_fleet::store::trust::{Certificates, Managed, Purpose, TrustRecord};
 use domain_spec::value::certificate::expiry;
@@ -6,7 +6,7 @@ use domain_spec::value::issue::Issue;
 
 use super::ObservedTrust;
 
-/// Reports the declared certificates that have expired, or that the cluster trusts for something else.
+/// Reports the declared certificates that have expired, or that the cluster already trusts with other rights.
 pub fn refusals(record: &TrustRecord, seen: &ObservedTrust) -> Vec<Issue> {
     let conflict = |(fingerprint, one): (&String, &Managed)| {
         let (entry, (_, kind)) = (seen.store.get(fingerprint)?, one.purpose.entry()?);
@@ -39,7 +39,8 @@ pub fn refusals(record: &TrustRecord, seen: &ObservedTrust) -> Vec<Issue> {
         .collect()
 }
 
-/// Warns about declared certificates that get access again after a rotation, or that were the joiner's until now.
+/// Warns if the apply will trust a certificate that an earlier apply has revoked, or that has been the joiner
+/// certificate until now.
 pub fn reused(stored: &TrustRecord, declared: &Certificates, seen: &ObservedTrust) -> Vec<Issue> {
     let warning = |(fingerprint, one): (&String, &Managed)| {
         let detail = match stored.declared.get(fingerprint) {
@@ -63,7 +64,7 @@ pub fn reused(stored: &TrustRecord, declared: &Certificates, seen: &ObservedTrus
     declared.iter().filter(is_new).filter_map(warning).collect()
 }
 
-/// Warns about the certificates of install seeds that the cluster trusts, and that the record lacks.
+/// Warns about break-glass certificates from install seeds that the cluster trusts, but that are not in `record`.
 pub fn unmanaged(record: &TrustRecord, seen: &ObservedTrust) -> Vec<Issue> {
     let is_managed =
         |one: &String| record.declared.contains_key(one) || record.retired.contains_key(one);

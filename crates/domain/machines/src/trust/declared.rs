@@ -10,7 +10,7 @@ use domain_spec::value::issue::{Issue, Step, attribute, element};
 use domain_spec::value::name;
 use serde::Deserialize;
 
-/// The limit for the number of certificates in each map. They are stored in one profile.
+/// The maximum number of certificates in each map, because they are all stored in one Incus profile.
 pub const MAX_CERTIFICATES: usize = 100;
 
 #[derive(Debug, Clone, Default, Deserialize)]

@@ -11,7 +11,7 @@ use domain_spec::value::issue::Issue;
 use super::ObservedTrust;
 use super::step::{Location, Step};
 
-/// Returns the step that updates the outdated members that are online again.
+/// Returns the step that reloads the trust store, if an outdated member is online again.
 pub(super) fn reload<'a>(record: &'a TrustRecord, seen: &ObservedTrust) -> Option<Step<'a>> {
     let has_returned = !seen.outdated.is_subset(&seen.offline);
     record
@@ -41,7 +41,7 @@ pub fn after(steps: &[Step<'_>], seen: &ObservedTrust) -> BTreeSet<String> {
 pub fn warnings(record: &TrustRecord, steps: &[Step<'_>], seen: &ObservedTrust) -> Vec<Issue> {
     let remedy = match record.break_glass() {
         Some(_) => "Apply again when it is back.",
-        // No apply follows a destroy.
+        // This is a destroy, so there will be no later apply to update the member.
         None => "Reboot it, unless it has booted since this change.",
     };
     let warning = |member: &String| {

@@ -1,4 +1,5 @@
-//! Decides which certificates an apply trusts and revokes, and in which order. Each step is safe to repeat.
+//! Decides which certificates an apply of `homelab_trust` trusts and revokes, and in which order. Each step is
+//! idempotent. The break-glass certificate is the operator's client certificate for emergency access.
 
 use core::fmt;
 use std::collections::BTreeSet;
@@ -13,7 +14,7 @@ use super::{ObservedTrust, outdated};
 pub enum Location<'a> {
     /// The trust store of Incus.
     Store,
-    /// The listener that IncusOS starts on this member if Incus fails. It has a list of its own.
+    /// The listener that IncusOS starts on this member if Incus fails. It has its own list of trusted certificates.
     Fallback(&'a str),
 }
 
@@ -31,7 +32,7 @@ pub enum Step<'a> {
     Revoke(Entry<'a>, Location<'a>),
 }
 
-/// Why a retired certificate stays trusted for now.
+/// Why a retired certificate, one that is no longer declared, stays trusted for now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reason {
     InUse,
@@ -79,7 +80,7 @@ impl<'a> Decision<'a> {
     }
 }
 
-/// Decides the steps from `seen` to the record. `has_key` says whether `break_glass_key_wo` is set.
+/// Decides the steps that make the observed trust match `record`. `has_key` says whether `break_glass_key_wo` is set.
 pub fn decide<'a>(record: &'a TrustRecord, seen: &'a ObservedTrust, has_key: bool) -> Decision<'a> {
     let mut decision = Decision::default();
     for (fingerprint, one) in &record.declared {

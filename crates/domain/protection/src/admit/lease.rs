@@ -1,5 +1,6 @@
-//! Finds what a network lease can't cover. The lease stops only the packets of a container's bridged NICs, so the old
-//! workload must have no other way to a client or to shared data.
+//! Finds the settings of an app that make an automatic failover unsafe. Such a failover relies on a network lease: when
+//! the lease ends, the member drops the old workload's packets. That works only for a container's bridged NICs, so the
+//! workload must have no other path to a client or to shared data.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +15,8 @@ use domain_workloads::rollout::relocation::ties;
 
 const MAC_FILTERING: &str = "security.mac_filtering";
 
-/// A property of an app, such as "has the proxy device web", with its reason and its remedy.
+/// A property that prevents the failover, such as "has the proxy device web", and a text with the reason and the
+/// remedy.
 type Obstacle = (String, &'static str);
 
 pub(super) fn check_project(unit: &Unit, facts: &Facts) -> Option<Issue> {
@@ -31,7 +33,7 @@ pub(super) fn check_project(unit: &Unit, facts: &Facts) -> Option<Issue> {
     })
 }
 
-/// Returns each reason why `spec` can't fail over automatically, at the app's attribute.
+/// Returns an issue for each setting that prevents an automatic failover of `spec`, with the path of its attribute.
 pub(super) fn check_app(spec: &AppSpec, facts: &Facts) -> Vec<Issue> {
     let mut found: Vec<(Vec<Step>, Obstacle)> = Vec::new();
     if spec.workload.kind == Kind::Vm {
@@ -60,7 +62,7 @@ pub(super) fn check_app(spec: &AppSpec, facts: &Facts) -> Vec<Issue> {
             ));
         }
     }
-    // The rest of the spec, so that nothing is reported twice.
+    // Remove the reported mounts and devices from a copy of the spec, so that `ties` doesn't report them again.
     let mut rest = spec.clone();
     rest.mounts.retain(|_, mount| mount.read_only);
     for (name, device) in &spec.workload.devices {
@@ -83,7 +85,8 @@ pub(super) fn check_app(spec: &AppSpec, facts: &Facts) -> Vec<Issue> {
         .collect()
 }
 
-/// Finds the obstacle that needs no cluster, and so can fail `tofu validate`.
+/// Refuses an automatic failover with a service that has no address. This check needs no cluster, so it can run in
+/// `tofu validate`.
 pub fn check_declared(app: &Declared) -> Option<Issue> {
     let is_automatic = app.protection.standby.known()?.failover.known()? == "auto";
     let name = app.name.known()?;
@@ -109,7 +112,7 @@ fn issue(app: &str, (path, (what, help)): (Vec<Step>, Obstacle)) -> Issue {
 
 fn check_device(name: &str, device: &BTreeMap<String, String>, facts: &Facts) -> Option<Obstacle> {
     let text = |key: &str| device.get(key).map_or("", String::as_str);
-    // The same apply may create a network that is missing now.
+    // Assume that a missing network is a bridge, because the same apply may create it.
     let is_bridged = match text("network") {
         "" => text("nictype") == "bridged",
         network => facts

@@ -1,7 +1,7 @@
-//! Keeps a record of the workloads with a backup that Incus doesn't start at a boot.
+//! Records which workloads with a backup have their Incus autostart turned off.
 //!
-//! Incus lists the instances of an offline member without their config. So only a record from before the outage shows
-//! that a restore on another member makes no second writer.
+//! Incus lists the instances of an offline member without their config. So only a record from before the outage can
+//! prove that the old workload stays off, and that a restore on another member won't create a second writer.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,8 @@ type Uuids = BTreeMap<String, String>;
 /// Returns the units whose record is outdated, each with its new content.
 pub fn updates(view: &FleetView<'_>) -> Vec<(Unit, Uuids)> {
     let (fleet, none) = (view.fleet, Uuids::new());
-    // During its upgrade, an older agent may act again, and give the autostart back without a change of the record.
+    // Add entries only once the agent's rollout is done. During an upgrade, an older agent may take over again and turn
+    // the autostart back on without updating the record.
     let agent = fleet.agent().map(|(_, agent)| agent.progress());
     let update = |unit: Unit| {
         let before = fleet
@@ -45,7 +46,7 @@ pub fn updates(view: &FleetView<'_>) -> Vec<(Unit, Uuids)> {
     units.filter_map(update).collect()
 }
 
-/// Returns the entries of one app. A workload that doesn't answer keeps its entry, because nothing can change its config.
+/// Returns the entries of one app. An unreachable workload keeps its entry, because nothing can change its config.
 fn of_app(record: &AppRecord, observation: &Observation, before: &Uuids, may_add: bool) -> Uuids {
     let entry = |name: &String| {
         let old = before.get(name);
@@ -70,14 +71,14 @@ fn of_app(record: &AppRecord, observation: &Observation, before: &Uuids, may_add
     workloads.filter_map(|one| entry(&one.name)).collect()
 }
 
-/// Whether `home` starts no workload of `unit` when it returns. `apps` are the unit's apps.
+/// Whether all workloads of `unit` stay off when the member `home` returns. `apps` are the unit's apps.
 pub fn stays_off<'a>(
     fleet: &Fleet,
     unit: &Unit,
     home: &str,
     apps: impl IntoIterator<Item = (&'a String, &'a Observation)>,
 ) -> bool {
-    // Only the agent turns the old data into rescue volumes.
+    // This requires an agent, because only the agent turns the old data into rescue volumes.
     let Some(data) = fleet.data_of(unit).filter(|_| fleet.agent().is_some()) else {
         return false;
     };
@@ -98,13 +99,13 @@ fn app_stays_off(
         let stored = record
             .rollout_record
             .workload_record(&one.place, one.generation);
-        // An app that was destroyed and created again has the same names.
+        // Compare UUIDs, because an app that was destroyed and created again reuses its workload names.
         recorded.get(&one.name).is_some_and(|uuid| {
             let stored = stored.and_then(|stored| stored.uuid.as_ref());
             stored.map_or(record.rollout_record.serves(one), |stored| stored == uuid)
         })
     };
-    // An apply during the outage changes the spec, but not the last good one.
+    // Check the last good spec too, because an apply during the outage changes only the current spec.
     let is_declared_off = [record.spec(), record.last_good()]
         .iter()
         .all(|spec| spec.is_some_and(|spec| keys(spec).is_empty()));

@@ -1,10 +1,11 @@
-//! The volume in which restic keeps the index and the trees of its repository between two backups. They are encrypted.
+//! Describes the volume in which restic caches the index and the trees of its repository between backups. The cached
+//! data is encrypted.
 
 use domain_fleet::unit::Unit;
 use domain_fleet::volume_copy::{DATA_OF, ROLE, Role, StoredVolume, cache_name, is_cache};
 use domain_spec::app::key;
 
-/// Returns the cache of a unit in a pool of `member`.
+/// Returns the cache volume of a unit (an app or a stack) in a pool of `member`.
 pub fn volume(unit: &Unit, project: &str, pool: &str, member: &str) -> StoredVolume {
     let keys = [
         (ROLE, Role::Cache.as_str()),

@@ -22,7 +22,8 @@ pub enum Removal {
 }
 
 impl Removal {
-    /// Delays a step while another operation needs the members. The removal of a dead member never waits.
+    /// Turns a step into a wait while another operation needs the members. The removal of an offline member never
+    /// waits.
     #[must_use]
     pub fn admitted(self, status: Option<Status>, fleet: &Fleet, now: Moment) -> Self {
         let answers = status.is_some_and(|status| status != Status::Offline);

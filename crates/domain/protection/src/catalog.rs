@@ -1,4 +1,5 @@
-//! Selects the points that a unit can be restored from, and the one that a command uses without an id.
+//! Lists the restore points of a unit (an app or a stack), and chooses the default for a command that gets no id. A
+//! point is a complete earlier state of the data: a snapshot, a copy, rescue volumes or a backup.
 
 use domain_fleet::data::backup::stored::StoredBackup;
 use domain_fleet::data::point::{Point, PointKind};
@@ -17,7 +18,7 @@ use super::{collector, disposal, failed_upgrade, unused};
 pub struct Catalog {
     pub site: Site,
     pub unit: Unit,
-    /// The name of another app, stack or volume, whose points these are.
+    /// The name of another app, stack or volume whose points are listed instead of the unit's own (`--from`).
     from: Option<String>,
     /// The snapshots, copies and volumes in the cluster.
     pub local: Vec<Point>,
@@ -42,7 +43,7 @@ impl Catalog {
             site.fleet.data.iter().flat_map(|(owner, (_, record))| {
                 record.points.iter().map(move |point| (owner, point))
             });
-        // A move that waits has not recorded its copy yet. The restore does that.
+        // Include the copy of a waiting move. That copy is not recorded as a point until the restore records it.
         let moving = site.fleet.moves.get(unit);
         let orphan = moving
             .and_then(|(_, moving)| moving.surviving_data(site))
@@ -66,7 +67,7 @@ impl Catalog {
         catalog
     }
 
-    /// Selects the backups from `all` those in the repository.
+    /// Adds the backups that belong in this catalog. `all` are all backups in the repository.
     pub fn add_backups(&mut self, all: Vec<StoredBackup>) {
         self.ownership = Ownership::of(&self.site.fleet, &self.unit, &all);
         let select = |one: StoredBackup| {
@@ -78,7 +79,8 @@ impl Catalog {
         self.backups = all.into_iter().filter_map(select).collect();
     }
 
-    /// Returns the part of a point of `owner` that belongs here. An app keeps its points when it joins or leaves a stack.
+    /// Returns the part of `owner`'s point that belongs in this catalog. An app keeps its points when it joins or
+    /// leaves a stack.
     fn select(&self, owner: &Unit, point: &Point) -> Option<Point> {
         if self
             .from
@@ -134,7 +136,9 @@ impl Catalog {
         }
         let backup = self.newest_backup()?;
         let is_lost = self.from.is_some() || self.site.check_complete(&self.unit).is_err();
-        // A copy nearly always shows the damage already, and so may a later snapshot after a failed upgrade.
+        // A standby copy nearly always has the damage already, so it counts only if the data is lost or `--from` is
+        // set. Of the snapshots, only the one in `before_upgrade` counts: after a failed upgrade, a later one may be
+        // damaged too.
         let is_useful = |point: &&Point| match point.kind {
             PointKind::Copy => is_lost,
             _ => self
@@ -165,11 +169,12 @@ impl Catalog {
         }
     }
 
-    /// Returns the point that is better than any backup.
+    /// Returns the local point that takes priority over all backups as the default, if there is one.
     fn preferred(&self) -> Option<&Point> {
         match &self.from {
             Some(_) => {
-                // A destroy with `delete_volumes` leaves no live volume.
+                // Retired volumes count only if no live volume has their name, as after a destroy with
+                // `delete_volumes`.
                 let is_destroyed = |point: &&Point| {
                     let is_live =
                         |old: &Source| self.site.volumes.iter().any(|one| one.name == old.name);
@@ -192,7 +197,8 @@ impl Catalog {
     /// Returns the newest backup of this fleet, or else of the fleet that it replaces.
     pub fn newest_backup(&self) -> Result<Option<&Point>, String> {
         let last = last_backup(&self.site.fleet, &self.unit).filter(|_| self.from.is_none());
-        // A wrong clock has dated such a backup. It must not hide the later ones.
+        // A backup dated in the future comes from a wrong clock. It must not outrank the backups that were made after
+        // it.
         let is_postdated = |point: &Point| {
             point.at > self.site.now && last.is_some_and(|last| last.id != point.id)
         };
@@ -230,7 +236,8 @@ impl Catalog {
         }
     }
 
-    /// Whether any backup is of the data that the unit has now. On a new cluster, none is until the restore.
+    /// Whether any backup has the same data id as the unit's current volumes. On a new cluster, none does until the
+    /// restore.
     pub fn has_backup_of_current_data(&self) -> bool {
         let Self { site, unit, .. } = self;
         let (mut volumes, excluded) = (site.data_volumes(unit), site.excluded_volumes(unit));
@@ -240,7 +247,8 @@ impl Catalog {
         self.backups.iter().any(|one| one.data_id == current)
     }
 
-    /// Returns `app` if it alone gets the data of `point`: the user has named it, and one other app as the origin.
+    /// Returns `app` if only that app gets the data of `point`. That is so if the user has named `app` as the
+    /// destination and a single other app as the origin.
     pub fn recipient(&self, point: &Point, app: &str) -> Option<String> {
         let mut owners =
             Vec::from_iter(point.volumes.iter().map(|source| source.keys.get(key::APP)));

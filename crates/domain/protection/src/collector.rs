@@ -1,5 +1,8 @@
-//! Decides when a retired volume is deleted. Besides the collector, only the retention of snapshots and the user's
-//! explicit commands delete data.
+//! The garbage collector for retired volumes, which are old volumes and copies that nothing needs any more. It decides
+//! when each one is deleted. The only other things that delete data are snapshot retention and the user's explicit
+//! commands.
+//!
+//! A *set* is the volumes that were retired together. A retired volume's *successor* is the volume with its newer data.
 
 use core::time::Duration;
 
@@ -17,35 +20,37 @@ use domain_spec::value::moment::Moment;
 use crate::retirement::{LIFETIME, live_volume};
 use crate::{disposal, report};
 
-/// The time between two runs in the agent.
+/// The time between two runs of the collector in the agent.
 pub const INTERVAL: Duration = Duration::from_secs(5 * 60);
 
-/// A pool that needs the space gets it no earlier. By then, Incus lists a member that died during the switch as offline.
+/// The minimum time that a retired volume stays, even if its pool needs space. By then, Incus lists a member that died
+/// during the switch to the new volumes as offline.
 const MIN_AGE: Duration = Duration::from_secs(10 * 60);
 
-/// Why the collector may take a volume now.
+/// Why the collector may delete a volume now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Due {
     Expired,
-    /// Its data has another protection, so it goes if its pool [`needs_space`].
+    /// The data is protected elsewhere too, so the volume is deleted early if its pool [`needs_space`].
     IfSpaceIsNeeded,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Verdict {
     Wait,
-    /// The set may have writes that no other volume has. Record the point, and then make them rescue volumes.
+    /// The set may have writes that no other volume has. Record the point, then rename the set's volumes to rescue
+    /// volumes, which are kept.
     Rescue(Box<Point>, Vec<Rename>),
     Delete,
 }
 
-/// Whether a pool needs space. Up to half full, it has room for another copy of any of its volumes.
+/// Whether a pool is more than half full. Up to that level, it has room for another copy of any of its volumes.
 pub fn needs_space(used: u64, total: u64) -> bool {
     used > total / 2
 }
 
-/// Returns the time for which a destroy collects; `None` leaves that to the agent. After the last destroy nothing would
-/// ever collect, so all volumes are due.
+/// Returns the time that a destroy uses as "now" when it runs the collector, or `None` to leave collection to the
+/// agent. After the last destroy nothing would ever collect again, so the returned time makes all volumes due.
 pub fn after_destroy(fleet: &Fleet, now: Moment) -> Option<Moment> {
     let is_empty = (fleet.apps.values()).all(|app| app.progress() == Progress::Gone)
         && (fleet.stacks.values()).all(|entry| entry.deleted.is_some());
@@ -56,7 +61,7 @@ pub fn after_destroy(fleet: &Fleet, now: Moment) -> Option<Moment> {
     }
 }
 
-/// Returns why a volume of `set` is due. `all` are all retired sets.
+/// Returns why a volume of `set` may be deleted now, or `None` if it must stay. `all` are all retired sets.
 pub fn due(
     fleet: &Fleet,
     (set, all): (&RetiredSet, &[RetiredSet]),
@@ -68,7 +73,8 @@ pub fn due(
     if now >= expires {
         return Some(Due::Expired);
     }
-    // No later backup has the snapshots from before upgrades, for which a volume stays longer.
+    // A longer lifetime means that the volume has snapshots from before upgrades. No later backup has those, so the
+    // volume is never deleted early.
     let is_plain = expires.since(*since) <= LIFETIME;
     (is_plain && now.since(*since) >= MIN_AGE && is_protected(fleet, (set, all), retirement))
         .then_some(Due::IfSpaceIsNeeded)
@@ -103,7 +109,8 @@ fn is_protected(
             || others.any(is_original))
 }
 
-/// Returns the unit whose [`Site`] the decision needs. The app may have joined a stack since.
+/// Returns the unit whose [`Site`] is needed to decide about `set`. The app may have joined a stack since the set was
+/// retired.
 pub fn unit_of(fleet: &Fleet, set: &RetiredSet) -> Unit {
     match &set.unit {
         Unit::App(app) => fleet.unit_of(app),
@@ -119,7 +126,7 @@ pub fn decide(site: &Site, set: &RetiredSet) -> Verdict {
         || restores.any(|restore| restore.point.set == set.point.set)
         || fleet.unreadable_of(unit).is_some()
         || (set.volumes.iter()).any(|(volume, _)| !volume.users.is_empty());
-    // A failover gets its rescue volumes only when the old member returns.
+    // Wait during an outage, because a failover's rescue volumes exist only after the old member has returned.
     let is_in_outage = (site.members.iter()).any(|member| member.status == MemberStatus::Offline)
         || (fleet.data_of(unit)).is_some_and(|record| !record.stale.is_empty());
     if is_busy || is_in_outage {
@@ -159,7 +166,7 @@ fn is_healthy(site: &Site) -> bool {
     })
 }
 
-/// Whether a volume of `set` has lost its successor.
+/// Whether `set` may hold the last copy of some data, because the successor of one of its volumes is gone.
 pub fn is_last_holder(fleet: &Fleet, volumes: &[StoredVolume], set: &RetiredSet) -> bool {
     set.volumes.iter().any(|(volume, retirement)| {
         let lineage = retirement.successor.as_ref();
@@ -167,7 +174,8 @@ pub fn is_last_holder(fleet: &Fleet, volumes: &[StoredVolume], set: &RetiredSet)
     })
 }
 
-/// Returns the volume that has all writes of the retired `volume`: the live one, or the rescue volume that it has become.
+/// Returns the volume that has all writes of the retired `volume`. That is the live volume, or the rescue volume that
+/// the live volume has become since.
 pub(crate) fn successor<'a>(
     fleet: &Fleet,
     volumes: &'a [StoredVolume],
@@ -190,7 +198,8 @@ pub(crate) fn successor<'a>(
     })
 }
 
-/// Returns the changes of keys that let the earlier states of `deleted` expire, although the user gives that volume up.
+/// Returns the config changes that unlink retired volumes from their successor `deleted`, which the user is discarding.
+/// They then still expire, instead of being kept as the last copy of the data.
 pub fn releases(
     fleet: &Fleet,
     volumes: &[StoredVolume],

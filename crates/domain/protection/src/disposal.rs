@@ -1,4 +1,9 @@
-//! Decides what a clean-up does with a copy of a unit's data. It deletes only a copy that has never held data of its own.
+//! Decides what a clean-up does with a copy of the data of a unit (an app or a stack). It can keep the copy, turn it
+//! into a rescue volume for the user, retire it so that the collector deletes it later, or delete it at once. It
+//! deletes only a copy that has never held data that exists nowhere else.
+//!
+//! A *set* is a group of copies that share an id. A *round* refreshes a set once. A *late refresh* is a copy request
+//! that still takes effect after its round has ended.
 
 use domain_fleet::data::DataRecord;
 use domain_fleet::data::point::PointKind;
@@ -16,10 +21,10 @@ use crate::collector;
 use crate::rescue::VolumeInventory;
 use crate::retirement::{self, Retire};
 
-/// The work that cleans up.
+/// The operation that runs the clean-up.
 #[derive(Debug, Clone, Copy)]
 pub enum Occasion<'a> {
-    /// A round of the standby.
+    /// A round of scheduled copies to the standby member.
     Round(&'a Site),
     /// A move, a restore or a failover.
     Move(&'a MoveRecord, &'a Site),
@@ -28,14 +33,15 @@ pub enum Occasion<'a> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Disposal {
     Keep,
-    /// The copy is the last holder of its data, and becomes a rescue volume.
+    /// No other volume has the copy's data, so the copy becomes a rescue volume.
     Rescue(Box<Rename>),
     Retire(Box<Retire>),
     /// The copy has never been complete, or its source still exists.
     Delete,
 }
 
-/// Says what happens to `volume`. Read the `fleet` after the volume, because each set is on record before it exists.
+/// Decides what happens to `volume`. The caller must read `fleet` after the volume. Each set is recorded before it is
+/// created, so `fleet` then knows the volume's set.
 pub fn decide(
     fleet: &Fleet,
     unit: &Unit,
@@ -49,13 +55,13 @@ pub fn decide(
     }
     let record = fleet.data_of(unit);
     if let Some(role) = record.and_then(|record| role_before_rescue(record, volume)) {
-        // The next round renames a copy of the standby, so that a restore needn't wait for that member.
+        // Leave the rename of a standby copy to the next round, so that a restore needn't wait for the standby member.
         if role == Role::Standby && matches!(occasion, Occasion::Move(..)) {
             return Disposal::Keep;
         }
         let rename = rescue(volume, role);
         return match occasion {
-            // A late refresh has created the copy again after its rename.
+            // The rescue volume exists already: a late refresh has recreated the copy after it was renamed.
             Occasion::Round(site) if role == Role::Standby && is_name_taken(&rename, site) => {
                 Disposal::Delete
             }
@@ -86,7 +92,8 @@ fn of_move(moving: &MoveRecord, site: &Site, volume: &StoredVolume) -> Disposal 
         return Disposal::Keep;
     };
     let is_own = set == moving.copy.id;
-    // A failed attempt may have filled the pool, so it must not wait for the collector.
+    // Delete a set without data of its own at once. A failed attempt may have filled the pool, so the space can't wait
+    // for the collector.
     let has_no_data = match &moving.restore {
         Some(restore) => {
             restore.point.kind == PointKind::Backup || restore.point.exists(&site.volumes)
@@ -119,7 +126,7 @@ pub fn of_destroy(
     }
 }
 
-/// Whether a standby's copy or a retired volume may go with its member, which is about to leave the cluster.
+/// Whether a standby copy or a retired volume may be deleted with its member, which is about to leave the cluster.
 pub fn is_spare(inventory: &VolumeInventory<'_>, unit: &Unit, volume: &StoredVolume) -> bool {
     let VolumeInventory {
         fleet,
@@ -152,7 +159,8 @@ pub fn is_spare(inventory: &VolumeInventory<'_>, unit: &Unit, volume: &StoredVol
     }
 }
 
-/// Returns the renames that hide the standby's copies from a late refresh, before `moving` replaces their source.
+/// Returns the renames that turn the standby's copies into rescue volumes before `moving` replaces their source. A late
+/// refresh then can't overwrite them.
 pub fn copies_at_risk(record: &DataRecord, moving: &MoveRecord, site: &Site) -> Vec<Rename> {
     let Some(set) = record
         .set_at_risk(moving)
@@ -183,14 +191,14 @@ fn is_name_taken(Rename { volume, name, .. }: &Rename, site: &Site) -> bool {
     site.volume(&volume.pool, name, &volume.member).is_some()
 }
 
-/// Whether `volume` is a rescue volume of `unit`, or a copy that only lacks the name of one.
+/// Whether `volume` is a rescue volume of `unit`, or a copy that is recorded as one but has not been renamed yet.
 pub(crate) fn is_rescue(fleet: &Fleet, unit: &Unit, volume: &StoredVolume) -> bool {
     let is_due = |record| role_before_rescue(record, volume).is_some();
     volume.config.get(DATA_OF) == Some(&unit.key())
         && (Role::Rescue.set_of(volume).is_some() || fleet.data_of(unit).is_some_and(is_due))
 }
 
-/// Returns the role in the name of a copy that a rescue point needs.
+/// If a rescue point needs `volume` and it has not been renamed yet, returns the role that its name still has.
 fn role_before_rescue(record: &DataRecord, volume: &StoredVolume) -> Option<Role> {
     [Role::Standby, Role::Copy, Role::Retired]
         .into_iter()
@@ -200,19 +208,20 @@ fn role_before_rescue(record: &DataRecord, volume: &StoredVolume) -> Option<Role
         })
 }
 
-/// Whether newer copies have displaced a set of the standby, or the set has never been complete.
+/// Whether a standby set is obsolete: newer copies have replaced it, or it has never been complete.
 fn is_displaced(record: &DataRecord, set: &str) -> bool {
     let is_used = record.needs_set(PointKind::Copy, set)
         || record
             .standby
             .as_ref()
             .is_some_and(|state| state.copy.id == set);
-    // Without a good copy on record, the record may have been lost, and an unknown copy may be the only one.
+    // If no good copy is recorded, the record may have been lost. An unknown set may then be the only copy, so keep it.
     let has_copy = record.newest(PointKind::Copy).next().is_some();
     !is_used && (has_copy || record.incomplete_set.as_deref() == Some(set))
 }
 
-/// Whether a set of the standby holds only earlier states of `live`, and none that a restore or a loss has replaced.
+/// Whether a standby set holds only earlier states of `live`, and no data from before a restore or a loss of the
+/// volume.
 fn has_only_data_of(record: &DataRecord, set: &str, live: &StoredVolume) -> bool {
     let is_same_data =
         |old: &Source| old.name == live.name && old.keys.get(DATA_ID) == live.config.get(DATA_ID);

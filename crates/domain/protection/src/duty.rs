@@ -1,4 +1,5 @@
-//! Decides when the agent copies and backs up a unit's data, and what else it must do for that data.
+//! Schedules the agent's work on the data of a unit (an app or a stack): when the next standby copy and the next backup
+//! are due, and which other operations they wait for. `Duty` lists all kinds of that work.
 
 use core::time::Duration;
 
@@ -18,23 +19,23 @@ use super::{autostart, failover};
 pub enum Duty {
     /// Restarts the unit from its newest copy.
     FailOver,
-    /// Thaws the workloads of a freeze whose holder has ended.
+    /// Thaws the workloads that a process froze and didn't thaw before it ended.
     Thaw(Freeze),
     /// Deletes the old workloads on a member that has returned after a failover, and keeps its data as rescue volumes.
     RescueOldData,
     Copy,
     Backup,
     RestoreTest,
-    /// Deletes the scratch space with this id, whose process has ended.
+    /// Deletes the orphaned scratch space with this id. The process that created it has ended.
     Sweep(String),
 }
 
-/// Whether the agent of this project looks after the unit.
+/// Whether the unit is in the Incus project that this agent manages.
 pub fn is_own(view: &FleetView<'_>, unit: &Unit) -> bool {
     view.fleet.is_in_project(unit, view.project)
 }
 
-/// Returns why the unit's volumes can't be read: their member is offline, or a move may be changing them.
+/// Fails if the unit's volumes can't be read: their member is offline, or a move may be changing them.
 pub fn check_in_place(view: &FleetView<'_>, unit: &Unit) -> Result<(), String> {
     if let Some(home) = failover::home(view, unit).filter(|home| is_offline(view, home)) {
         return Err(format!("member {home} is offline. See `homelabctl status`"));
@@ -64,7 +65,8 @@ pub(crate) fn blocker(view: &FleetView<'_>, unit: &Unit, activity: Activity) -> 
     operation::blocker(view.fleet, kind, &Vec::from_iter(targets), view.now)
 }
 
-/// Describes the operation that may have made a copy or a backup fail, for example by stopping a workload in its freeze.
+/// Describes a concurrent operation that may have made a copy or a backup fail, for example by stopping a frozen
+/// workload.
 pub fn disturbance(
     before: &Fleet,
     after: &Fleet,
@@ -121,7 +123,8 @@ pub fn next_copy(view: &FleetView<'_>, unit: &Unit) -> Option<Moment> {
         return Some(at);
     };
     let record = view.fleet.data_of(unit)?;
-    // The outage has interrupted a round. One attempt ends that round, whose record keeps all old snapshots.
+    // The standby's outage has interrupted a round of copies. Retry at once to end that round, because no old snapshot
+    // is deleted while it is recorded as pending.
     if record.pending.contains_key(&PointKind::Copy) {
         return Some(view.now);
     }
@@ -133,10 +136,10 @@ pub fn next_copy(view: &FleetView<'_>, unit: &Unit) -> Option<Moment> {
     Some(if has_tried { at.max(from) } else { from })
 }
 
-/// Like [`next_copy`], whatever else is running.
+/// Like [`next_copy`], but ignores the operations that block a copy.
 pub(crate) fn copy_time(view: &FleetView<'_>, unit: &Unit) -> Option<Moment> {
     let standby = view.fleet.standby(unit)?;
-    // A copy allows a failover, so Incus must no longer start the workloads.
+    // A copy makes a failover possible, so wait until the Incus autostart of the workloads is off.
     let is_pending = |app: &String| {
         view.fleet
             .apps
@@ -152,7 +155,7 @@ pub(crate) fn copy_time(view: &FleetView<'_>, unit: &Unit) -> Option<Moment> {
     let Some(record) = view.fleet.data_of(unit) else {
         return Some(view.now);
     };
-    // After a move or a change of the standby, the last copy belongs to other members.
+    // Ignore the last copy after a move or a change of the standby, because it was made between other members.
     let is_current = |point: &Point| {
         record.standby.as_ref().is_some_and(|state| {
             Some(state.copy.from.as_str()) == failover::home(view, unit)
@@ -196,10 +199,11 @@ pub fn next_backup(view: &FleetView<'_>, unit: &Unit) -> Option<Moment> {
     backup_time(view, unit).filter(|_| may_begin(view, unit, Activity::Backup))
 }
 
-/// Like [`next_backup`], whatever else is running.
+/// Like [`next_backup`], but ignores the operations that block a backup.
 pub(crate) fn backup_time(view: &FleetView<'_>, unit: &Unit) -> Option<Moment> {
     let backup = view.fleet.backup(unit)?;
-    // A backup of empty volumes would be the newest one, and count for a whole interval.
+    // Don't back up volumes that still wait for their data. The empty backup would be the newest one for a whole
+    // interval.
     let has_data = !view.fleet.awaits_data(unit);
     let Some(record) = view.fleet.data_of(unit) else {
         return has_data.then_some(view.now);
@@ -208,11 +212,11 @@ pub(crate) fn backup_time(view: &FleetView<'_>, unit: &Unit) -> Option<Moment> {
     if state.is_some_and(|state| state.request != state.answered) {
         return Some(Moment(0));
     }
-    // Unless its job still runs, the backup was interrupted, and has left its container and clones.
+    // A recorded upload is either still running, or was interrupted and has left its container and clones behind.
     if view.fleet.uploads.contains_key(unit) {
         return Some(view.now);
     }
-    // The first apply of a stack creates its apps one by one.
+    // Ignore a backup of a different set of apps. The first apply of a stack creates its apps one by one.
     let last = state
         .and_then(|state| state.last.as_ref())
         .filter(|point| point.images.keys().eq(view.fleet.images_of(unit).keys()));

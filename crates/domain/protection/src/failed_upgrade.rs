@@ -8,7 +8,8 @@ use domain_fleet::store::{Fleet, Progress};
 use domain_fleet::unit::Unit;
 use domain_spec::app::AppSpec;
 
-/// Returns the snapshot before a failed upgrade from which its app has not recovered. Later backups have the damage.
+/// Returns the snapshot from before a failed upgrade, if the app has not recovered since. Later backups contain the
+/// damage.
 pub(crate) fn unrepaired(site: &Site) -> Option<&Point> {
     let broken = site.apps.iter().filter(|(app, observation)| {
         let is_settled =
@@ -26,7 +27,7 @@ pub(crate) fn unrepaired(site: &Site) -> Option<&Point> {
             .is_some_and(|record| record.stopped().is_some());
         !(is_settled && (is_up || is_stopped))
     });
-    // A restore has moved the earlier snapshots to its rescue volumes.
+    // Skip snapshots that a restore has moved to rescue volumes. Those have a `set`.
     broken
         .filter_map(|(app, _)| snapshots(&site.fleet, app).pop())
         .filter(|point| point.set.is_none())
@@ -40,7 +41,7 @@ pub fn way_back(spec: &AppSpec, fleet: &Fleet) -> Option<String> {
         .protection(&unit)
         .is_some_and(|one| one.asks_for_snapshots());
     let latest = before_upgrade(fleet.data_of(&unit)?).filter(|_| is_declared);
-    // A new setting can fail too.
+    // The failure may come from a changed setting, not from a new image. Offer the latest snapshot in that case.
     let is_changing = fleet.settled_spec(&spec.name).is_some_and(|good| {
         good.unsized_hash() != spec.unsized_hash() && good.image.digest == spec.image.digest
     });

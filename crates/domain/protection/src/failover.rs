@@ -1,4 +1,5 @@
-//! Decides whether a unit can run from its copy.
+//! Decides whether a unit (an app or a stack) can fail over, and whether it must do so now. A failover restarts the
+//! unit on another member from the newest copy of its data, after its own member has failed.
 
 use domain_fleet::data::Activity;
 use domain_fleet::data::point::{Point, PointKind};
@@ -71,14 +72,14 @@ pub fn due<'a>(view: &FleetView<'a>, unit: &Unit) -> Option<&'a Point> {
     needed(view, unit).filter(|_| duty::blocker(view, unit, Activity::Failover).is_none())
 }
 
-/// Like [`due`], whatever else is running.
+/// Like [`due`], but ignores the operations that block a failover.
 pub(crate) fn needed<'a>(view: &FleetView<'a>, unit: &Unit) -> Option<&'a Point> {
     view.fleet.standby(unit)?;
     let home = home(view, unit).filter(|home| is_confirmed(view, home))?;
     copy(view, unit, home).ok()
 }
 
-/// Whether no failover of the unit has failed since the latest confirmation.
+/// Whether no failover of the unit has failed since a member was last confirmed to be off.
 pub fn is_first_attempt(view: &FleetView<'_>, unit: &Unit) -> bool {
     let failure = view
         .fleet

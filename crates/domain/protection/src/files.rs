@@ -1,4 +1,5 @@
-//! Finds the volume of a point that has a path, as an app sees that path.
+//! Resolves a path, as an app sees it, to a volume of a restore point (such as a snapshot or a backup) and a path in
+//! that volume.
 
 use domain_fleet::data::point::{Point, PointKind};
 use domain_fleet::root_disk::carrier::{ARCHIVE, is_root_disk};
@@ -26,7 +27,8 @@ impl Mount<'_> {
     }
 }
 
-/// Returns the paths of that time, or today's where the point has none.
+/// Returns where the point's volumes were mounted when the point was made. Uses the current spec for a volume without a
+/// recorded path.
 pub fn mounts<'a>(site: &'a Site, point: &'a Point) -> Vec<Mount<'a>> {
     let mut all = Vec::new();
     for volume in &point.volumes {

@@ -1,4 +1,5 @@
-//! Brings foreign files into a unit. They go into a scratch volume, which is then restored like one that an app has left.
+//! Imports external files into a volume of a unit (an app or a stack). The files first go into a temporary scratch
+//! volume. The unit is then restored from that volume, as it would be from a volume that an app has left behind.
 
 use domain_fleet::data::point::{IMPORT_ID, Point, PointKind};
 use domain_fleet::unit::Unit;
@@ -17,7 +18,7 @@ pub struct Import {
 }
 
 impl Import {
-    /// `now` must be unique.
+    /// `now` becomes the id of the import, so it must be unique.
     pub fn new(unit: &Unit, live: &StoredVolume, now: Moment) -> Self {
         let job = VolumeCopy {
             id: now.0.to_string(),
@@ -31,7 +32,7 @@ impl Import {
             job.name(Role::Scratch, 0),
             job.config(Role::Scratch, &live.into(), live.config.clone()),
         );
-        // The files arrive with the ids that the app sees.
+        // Drop the `volatile.*` keys, because the files arrive with the user and group ids that the app sees.
         config.retain(|key, _| !key.starts_with("volatile."));
         let source = Source {
             pool: live.pool.clone(),
@@ -73,8 +74,8 @@ pub fn has_arrived(scratch: &StoredVolume, live: &StoredVolume) -> bool {
     origin.and_then(|origin| origin.split(' ').next()) == Some(&scratch.name)
 }
 
-/// Returns `live` with the owner of the imported folder, unless it has one. Otherwise the first app that starts with a
-/// shared volume would take the folder. A folder of root still goes to that app.
+/// Returns `live` with its owner set to that of the imported folder, unless `live` has an owner. Otherwise the first
+/// app that starts with a shared volume would take ownership of the folder. That still happens if root owns the folder.
 pub fn with_owner(live: &StoredVolume, (uid, gid): (u32, u32)) -> StoredVolume {
     let mut volume = live.clone();
     if uid != 0 && !volume.config.contains_key(UID) {

@@ -1,4 +1,5 @@
-//! Notices that a volume or a copy is gone, for example with its member, and keeps its app from starting empty unnoticed.
+//! Detects that a volume or a copy is gone, for example together with its member. Keeps the app from silently starting
+//! on an empty volume, and tells the user how to get the data back.
 
 use core::time::Duration;
 
@@ -19,14 +20,15 @@ use domain_workloads::preflight::image_volumes::NEEDS_PERSON;
 
 use super::report;
 
-/// The time between two checks of the agent that the copies exist.
+/// How often the agent checks that the copies still exist.
 pub const CHECK_INTERVAL: Duration = Duration::from_secs(5 * 60);
 
-/// No other apply creates a lost root disk again.
+/// The advice for a lost root disk. Only an apply with `-replace` creates it again.
 const REPLACE: &str =
     "To start from the image instead, run `tofu apply` with `-replace` for this app.";
 
-/// Whether the app has run with data in this volume. Several replicas are expected to replicate their data themselves.
+/// Whether the app has run with data in this volume. Always false for an app with several replicas, which is expected
+/// to replicate its data itself.
 fn has_had_data(fleet: &Fleet, app: &str, volume: &str) -> bool {
     let record = fleet.apps.get(app).filter(|record| !record.is_destroyed());
     let has = |spec: &AppSpec| {
@@ -43,11 +45,11 @@ fn has_had_data(fleet: &Fleet, app: &str, volume: &str) -> bool {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OnLoss {
     Refuse,
-    /// For an apply that has begun after the loss, because its plan has said so.
+    /// Create an empty volume. An apply that began after the loss does this, because its plan has warned about it.
     CreateEmpty,
 }
 
-/// The words by which a reader of a recorded failure recognises [`check_is_new`].
+/// The phrase that identifies a recorded failure as an error of [`check_is_new`].
 pub const WOULD_START_EMPTY: &str = "is gone, so it would start empty";
 
 /// Fails if this volume, which is about to be created, would replace a lost one.
@@ -60,9 +62,10 @@ pub fn check_is_new(fleet: &Fleet, spec: &AppSpec, volume: &str) -> Result<(), S
     Ok(())
 }
 
-/// Returns the volumes of a unit that have existed, and are not among `stored`. An outdated volume replaces none.
+/// Returns the volumes of a unit that have existed, but are not among `stored`. A volume that a failover has replaced
+/// counts as missing.
 pub fn volumes(fleet: &Fleet, unit: &Unit, stored: &[StoredVolume]) -> Vec<DeclaredVolume> {
-    // A move renames the volumes, and has its own advice.
+    // Report nothing during a move, which renames the volumes and gives its own advice.
     if fleet
         .moves
         .get(unit)
@@ -74,7 +77,7 @@ pub fn volumes(fleet: &Fleet, unit: &Unit, stored: &[StoredVolume]) -> Vec<Decla
         one.new.config.get(key::APP),
         one.new.config.get(key::VOLUME),
     ) {
-        // An app that changes its stack is in both until its rollout ends.
+        // Check the app's unit, because an app that changes its stack is listed in both stacks until its rollout ends.
         (Some(app), Some(volume)) => {
             fleet.unit_of(app) == *unit && has_had_data(fleet, app, volume)
         }
@@ -92,7 +95,7 @@ pub fn volumes(fleet: &Fleet, unit: &Unit, stored: &[StoredVolume]) -> Vec<Decla
     lost
 }
 
-/// Returns the newest copy or backup that still exists, as far as the cluster knows.
+/// Returns the newest copy or backup that still exists, judging only by the cluster's volumes and records.
 fn best_point<'a>(fleet: &'a Fleet, unit: &Unit, stored: &[StoredVolume]) -> Option<&'a Point> {
     let copy = fleet
         .data_of(unit)?
@@ -104,7 +107,8 @@ fn best_point<'a>(fleet: &'a Fleet, unit: &Unit, stored: &[StoredVolume]) -> Opt
         .max_by_key(|point| point.at)
 }
 
-/// Offers the replaced data of the lost volume `name`. Even a later backup may lack it. The text begins with a space.
+/// Returns advice on restoring the lost volume `name` from data that a move, a restore or a failover has replaced. Even
+/// a later backup may lack that data. The text begins with a space.
 fn rescue_advice(
     fleet: &Fleet,
     unit: &Unit,
@@ -133,7 +137,7 @@ fn rescue_advice(
         .newest(PointKind::Rescue)
         .filter(has_volume)
         .min_by_key(|point| point.is_retired && (point.may_be_torn || point.snapshot.is_some()))?;
-    // A move has copied this while the apps wrote to it.
+    // A move made this copy while the apps were writing, so it may be inconsistent.
     if rescue.may_be_torn || rescue.snapshot.as_deref().is_some_and(is_own_snapshot) {
         return Some(format!(
             " `homelabctl snapshots {}` also lists the copy of an unfinished move, which may be inconsistent.",

@@ -1,7 +1,7 @@
 //! Decides how an app or a stack moves to another member.
 //!
-//! A workload without local data moves in a rollout (`domain_workloads::rollout`). Local volumes and stacks need the
-//! phases of a `MoveRecord`. [`Plan`] says which applies, and why a move can't work.
+//! A workload without local data moves in a rollout (`domain_workloads::rollout`). Apps with local volumes, and stacks,
+//! go through the phases of a `MoveRecord`. [`Plan`] says which method applies, and why a move can't work.
 
 mod arrival;
 mod check;

@@ -1,4 +1,5 @@
-//! Decides how restic's container reaches the repository, and whether a missing repository is new or lost.
+//! Decides how the container that runs restic reaches the backup repository, and whether a missing repository is new or
+//! has been lost.
 
 use domain_fleet::store::Fleet;
 use domain_fleet::unit::Unit;
@@ -6,7 +7,7 @@ use domain_spec::app::share::Protocol;
 use domain_spec::protection::Backup;
 use domain_workloads::render::ShareMount;
 
-/// The share in restic's container, which doesn't start without it.
+/// The mount point of the NAS share in restic's container. The container doesn't start without the share.
 const SHARE_PATH: &str = "/share";
 
 /// What a container does with the repository.
@@ -38,7 +39,8 @@ pub fn in_container(backup: &Backup) -> String {
     }
 }
 
-/// Whether any app or stack that has this repository has opened it. A new stack must not hide its loss from the others.
+/// Whether any app or stack that uses this repository has opened it before. All of them count, because a new stack
+/// would otherwise recreate a lost repository and hide the loss from the others.
 pub fn has_existed(fleet: &Fleet, backup: &Backup) -> bool {
     fleet.data.iter().any(|(unit, (_, record))| {
         fleet
@@ -60,7 +62,7 @@ pub fn describe_loss(unit: &Unit, backup: &Backup) -> String {
     )
 }
 
-/// Returns the remedy if restic's `output` says that the NAS refuses it.
+/// Returns the remedy if restic's `output` shows that the NAS denies access.
 pub fn advise(backup: &Backup, output: &str) -> Option<&'static str> {
     let is_denied = ["permission denied", "read-only file system"]
         .iter()

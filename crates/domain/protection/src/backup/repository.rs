@@ -1,5 +1,5 @@
-//! Decides which backups in a repository belong to this fleet. A second fleet, such as one for a restore drill, backs up
-//! the same data under the same name.
+//! Decides which backups in a restic repository belong to this fleet, that is, to this installation. A second fleet,
+//! such as one for a restore drill, can back up the same data under the same name.
 
 use domain_fleet::data::backup::stored::StoredBackup;
 use domain_fleet::report::{Finding, in_seconds};
@@ -47,7 +47,7 @@ impl Ownership {
             .is_some_and(|first| !self.owns(first))
     }
 
-    /// Returns the backup whose unchanged files the next one needn't read.
+    /// Returns the parent for the next backup. restic skips the files that are unchanged since the parent.
     pub fn parent<'a>(&self, stored: &'a [StoredBackup]) -> Option<&'a StoredBackup> {
         stored
             .iter()
@@ -56,8 +56,8 @@ impl Ownership {
     }
 }
 
-/// Returns the ids of the backups that this fleet has made with release 0.2, which named no fleet. Only the last one is
-/// on record. The earlier ones count too, unless there is a sign of a second fleet.
+/// Returns the ids of the backups that this fleet has made with release 0.2, which didn't tag backups with a fleet id.
+/// Only the last backup is recorded. The earlier ones count as ours too, unless there is a sign of a second fleet.
 fn own_untagged(fleet: &Fleet, unit: &Unit, stored: &[StoredBackup]) -> Option<Vec<String>> {
     let record = fleet.data_of(unit)?;
     let id = &record.backup.last.as_ref()?.id;
@@ -70,7 +70,8 @@ fn own_untagged(fleet: &Fleet, unit: &Unit, stored: &[StoredBackup]) -> Option<V
     let since = if series.clone().any(|one| one.point.at > last.point.at) {
         last.point.at
     } else if record.switched_at.is_some() {
-        // A restore may have brought the data from an earlier fleet. restic's times have whole seconds.
+        // A restore may have brought the data from an earlier fleet, so count only backups since the unit was created.
+        // Round down, because restic's times are whole seconds.
         let created = fleet.creation_times(unit).min().unwrap_or(last.point.at);
         Moment(created.0 / 1000 * 1000).min(last.point.at)
     } else {

@@ -1,6 +1,7 @@
-//! The commands of restic, and the place of its container.
+//! Builds restic's command lines, and chooses the member, the network and the pool of the container that runs them.
 //!
-//! A backup has the host `app-db` or `stack-wiki`, and the path `/data/<volume>` for each volume.
+//! A backup's restic host names the unit (an app or a stack), such as `app-db` or `stack-wiki`. Each volume has the
+//! path `/data/<volume>`.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +13,7 @@ use domain_spec::app::device::{Devices, devices_of_profiles};
 /// The exit code of restic if the repository doesn't exist.
 pub const NO_REPOSITORY: i64 = 10;
 pub const WRONG_PASSWORD: i64 = 12;
-/// restic would retry an unreachable server for 15 minutes.
+/// The timeout for opening the repository. Without it, restic would retry an unreachable server for 15 minutes.
 const OPEN_TIMEOUT_SECONDS: &str = "60";
 /// The folder of restic's cache in its container.
 pub const CACHE_PATH: &str = "/cache";
@@ -142,7 +143,8 @@ pub fn dump_folder(snapshot: &str, path: &str) -> Command {
     dump_file(&format!("{snapshot}:{path}"), "/")
 }
 
-/// Returns a NIC in the network of the unit's apps, without their addresses. `None` leaves it to the profile `default`.
+/// Returns a NIC for restic's container, in the same network as the unit's apps but without their addresses. With
+/// `None`, the container gets its NIC from the profile `default`.
 pub fn nic(site: &Site) -> Option<BTreeMap<String, String>> {
     let devices = |(spec, _): (&domain_spec::app::AppSpec, _)| -> Devices {
         let mut devices = devices_of_profiles(spec, &site.facts.profiles);

@@ -1,4 +1,4 @@
-//! Decides which backups stay, and when none is deleted.
+//! The retention of backups: decides which backups expire, and when deletion is paused.
 
 use core::cmp::Reverse;
 use core::time::Duration;
@@ -14,15 +14,17 @@ use domain_spec::protection::Backup;
 use super::repository::Ownership;
 use crate::disposal;
 
-/// With this many backups a pause ends, because their list must fit into the agent's memory.
+/// Deletion resumes at this many backups even during a pause, because their list must fit into the agent's memory.
 const MAX_BACKUPS_IN_PAUSE: usize = 5000;
-/// A rule such as `daily` keeps only the last backup of a day, so each one would displace the one before.
+/// By default, all backups younger than this are kept. A rule such as `daily` keeps only the last backup of a day, so
+/// each new backup would otherwise delete the one before it.
 const DEFAULT_WITHIN: Duration = Duration::from_secs(48 * 60 * 60);
 const DAY_MILLISECONDS: i64 = 24 * 60 * 60 * 1000;
 
-/// Returns the backups among `stored` that expire now that `new` exists. The rules mean what they mean to restic.
+/// Returns the backups among `stored` that expire now that `new` exists. The `keep` rules have the same meaning as in
+/// restic.
 ///
-/// Only this fleet's backups of the same data expire, and none that has a volume which `new` lacks.
+/// Only this fleet's backups of the same data expire. A backup with a volume that `new` lacks never does.
 pub fn expired<'a>(
     declared: &Backup,
     ownership: &Ownership,
@@ -39,7 +41,7 @@ pub fn expired<'a>(
         ownership.owns(one)
             && (&one.host, &one.data_id) == (&new.host, &new.data_id)
             && one.point.volumes.iter().all(is_continued)
-            // A backup from the future has a wrong time, and must not use up the counts.
+            // A backup dated in the future has a wrong time, and must not count towards the `keep` rules.
             && one.point.at <= new.point.at
     });
     let mut series = Vec::from_iter([new].into_iter().chain(earlier));
@@ -48,7 +50,7 @@ pub fn expired<'a>(
     for (rule, count) in &declared.keep {
         let mut last_of_each = series.clone();
         last_of_each.dedup_by_key(|one| period(rule, one));
-        // A rule with a count to spare also keeps the oldest backup.
+        // A rule that has not used up its count also keeps the oldest backup.
         let chosen = last_of_each.iter().chain(series.last());
         kept.extend(
             chosen
@@ -62,7 +64,7 @@ pub fn expired<'a>(
     series
 }
 
-/// Returns the time for which all backups stay.
+/// Returns the age up to which all backups are kept.
 fn within(declared: &Backup) -> Duration {
     match declared.keep_within_seconds {
         Some(seconds) => Duration::from_secs(seconds),
@@ -71,13 +73,13 @@ fn within(declared: &Backup) -> Duration {
     }
 }
 
-/// Names the hour, day, week, month or year of a backup.
+/// Returns a key for the hour, day, week, month or year of a backup, depending on `rule`.
 fn period(rule: &str, backup: &StoredBackup) -> String {
     let like = |pattern: &str| backup.time.chars().take(pattern.len()).collect();
     match rule {
         "hourly" => like("2026-01-31T12"),
         "daily" => like("2026-01-31"),
-        // The first of January 1970 was three days after a Monday.
+        // Add 3 so that weeks start on Monday: 1 January 1970 was a Thursday.
         "weekly" => (backup.point.at.0.div_euclid(DAY_MILLISECONDS) + 3)
             .div_euclid(7)
             .to_string(),
@@ -87,8 +89,8 @@ fn period(rule: &str, backup: &StoredBackup) -> String {
     }
 }
 
-/// Whether the unit keeps all its `stored` backups for now. A rescue volume shows that a restore or a failover has
-/// brought older data back, and that the user may still need another backup.
+/// Whether the deletion of the unit's backups is paused. `stored` is their number. A rescue volume shows that a restore
+/// or a failover has brought older data back, so the user may still need another backup.
 pub fn is_paused(site: &Site, unit: &Unit, stored: usize) -> bool {
     let is_rescue = |volume: &StoredVolume| disposal::is_rescue(&site.fleet, unit, volume);
     let is_restoring = site
@@ -99,7 +101,8 @@ pub fn is_paused(site: &Site, unit: &Unit, stored: usize) -> bool {
     stored < MAX_BACKUPS_IN_PAUSE && (is_restoring || site.volumes.iter().any(is_rescue))
 }
 
-/// Whether a restore, a test or `files` may be reading a repository. They take no lock, and a prune would move their data.
+/// Whether a restore, a restore test or `homelabctl files` may be reading a repository. These readers take no restic
+/// lock, and a prune would move the data that they read.
 pub fn has_readers(site: &Site) -> bool {
     let mut moves = site.fleet.moves.values();
     site.fleet

@@ -1,5 +1,5 @@
-//! Checks by the workloads' locations whether a move has happened. A rollout also ends well without a relocation whose
-//! member has gone away.
+//! Verifies from the workloads' locations that a move has happened. A successful rollout doesn't prove that: it also
+//! succeeds without relocating anything if the target member has gone away.
 
 use domain_fleet::moves::method::Method;
 use domain_fleet::observation::{MemberStatus, Status, Workload};
@@ -9,7 +9,8 @@ use domain_fleet::store::entry::Entry;
 use super::Plan;
 
 impl Plan {
-    /// Returns why the planned workloads don't count as moved in the site `after` the rollout.
+    /// Fails unless the planned workloads are on the target member. `after` is the state of the cluster after the
+    /// rollout.
     pub fn check_arrival(&self, after: &Site) -> Result<(), String> {
         let to = &self.request.to;
         let fault = |before: &Workload| {
@@ -36,8 +37,9 @@ impl Plan {
         }
     }
 
-    /// Returns the revision that takes back the failed relocation after `before`, if all workloads are as they were. The
-    /// app would otherwise stay bound to the new member, and refuse the next move.
+    /// Returns the revision that undoes a failed relocation, if no workload has changed. `before` is the revision
+    /// before the relocation. Without the undo, the app would stay bound to the target member, and the next move would
+    /// be refused.
     pub fn withdrawal(&self, before: &Entry, after: &Site, run: &str) -> Option<Entry> {
         let latest = after.fleet.apps.get(self.request.unit.name())?.revision();
         let is_unchanged = |one: &Workload| {
@@ -50,8 +52,8 @@ impl Plan {
         })
     }
 
-    /// Adds what a broken migration leaves on the new member to the `cause` of a failure. Incus has no request that
-    /// deletes it.
+    /// Appends to `cause` how to remove the volume that a failed live migration may leave on the target member. Incus
+    /// has no API request that deletes it.
     pub fn with_leftover(&self, cause: String, after: &Site) -> String {
         let stayed = self
             .workloads

@@ -1,4 +1,4 @@
-//! Finds every reason why a move can't work, before anything stops.
+//! Validates the move of an app or a stack to another member. Reports all problems before any workload stops.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +22,7 @@ use super::Plan;
 const FULL_COPIES: u64 = 6;
 
 impl Plan {
-    /// Returns a reason against this move.
+    /// Returns an issue that refuses this move.
     pub fn refusal(&self, summary: impl Into<String>, detail: impl Into<String>) -> Issue {
         let path = match self.request.unit {
             Unit::App(_) => "placement",
@@ -218,10 +218,10 @@ pub(super) fn protected<'a>(site: &Site, workloads: impl Iterator<Item = &'a Wor
     workloads.filter(is_protected).map(issue).collect()
 }
 
-/// Returns an issue for each foreign instance that uses `volume`. Incus renames no volume that is in use.
+/// Returns an issue for each instance outside the unit that uses `volume`. Incus can't rename a volume that is in use.
 pub(super) fn other_users(site: &Site, volume: &StoredVolume) -> Found {
     let is_own = |name: &&String| {
-        // The table of operations decides about running jobs.
+        // Don't report the instances of running jobs. The check for conflicting operations handles those.
         let mut runs = site.fleet.current_runs();
         let mut observed = site.apps.iter().chain(&site.jobs);
         observed.any(|(_, observation)| observation.workload(name).is_some())
@@ -258,7 +258,7 @@ fn entries(plan: &Plan, site: &Site, found: &mut Found) {
             .map(|name| Target::Member(name))
             .chain([Target::Unit(unit)]),
     );
-    // A move in the rollout of an apply follows the rules of that apply.
+    // Skip this check for a move that is part of an apply's rollout, because the apply's own rules cover it.
     if site.next.is_none()
         && let Err(why) = operation::check(&site.fleet, Kind::Move, &targets, site.now)
             .and(site.fleet.check_can_start(unit))

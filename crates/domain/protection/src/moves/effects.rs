@@ -1,4 +1,4 @@
-//! Says what a move deletes and interrupts, besides the stop of its workloads.
+//! Describes the side effects of a move for the user: what it deletes and interrupts, besides stopping its workloads.
 
 use domain_fleet::data::point::{Point, PointKind};
 use domain_fleet::interruption::{self, list};
@@ -39,7 +39,7 @@ pub(super) fn of_plan(plan: &Plan, site: &Site) -> Vec<String> {
     lines
 }
 
-/// Describes what is gone once the data of `unit` has moved off the members that it `leaves`.
+/// Describes what is lost when the data of `unit` moves off the members for which `leaves` returns true.
 pub fn losses(
     view: &FleetView<'_>,
     volumes: &[StoredVolume],
@@ -83,7 +83,7 @@ pub fn describe_declared(
     }
     match unit {
         Unit::Stack(_) => lines.extend(losses(view, volumes, unit, leaves)),
-        // The plan of an app shows its root disks and its endpoints, for this change as for any other.
+        // The plan of an app already reports its root disks and endpoints, as for any other change.
         Unit::App(_) => lines.extend(expiring_snapshots(
             fleet,
             unit,
@@ -103,14 +103,15 @@ fn changed_endpoints(fleet: &Fleet, unit: &Unit) -> Option<String> {
     )
 }
 
-/// Names the snapshots before upgrades that expire with the old `volumes`.
+/// Lists the pre-upgrade snapshots that will expire with the old `volumes`.
 fn expiring_snapshots<'a>(
     fleet: &Fleet,
     unit: &Unit,
     volumes: impl Iterator<Item = &'a StoredVolume>,
 ) -> Option<String> {
     let live = Vec::from_iter(volumes);
-    // An older record still lists the snapshots that a move has deleted.
+    // An older record still lists snapshots that a move has deleted. Skip a point if the unit has moved back to its
+    // member since.
     let has_returned = |point: &Point| {
         fleet.history.values().any(|event| {
             event.kind == EventKind::Move
@@ -129,7 +130,7 @@ fn expiring_snapshots<'a>(
         };
         point.set.is_none() && !has_returned(point) && point.volumes.iter().any(is_live)
     };
-    // The move keeps an old volume that has the snapshot before a failed upgrade.
+    // Nothing expires in this case: the move keeps an old volume that has the snapshot from before a failed upgrade.
     if fleet
         .before_failed_upgrades(unit)
         .any(|point| is_affected(&point))

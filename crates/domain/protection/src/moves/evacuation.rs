@@ -1,4 +1,4 @@
-//! Chooses whether and where a unit goes when its member is evacuated.
+//! Decides whether a unit (an app or a stack) with local data moves when its member is evacuated, and to which member.
 
 use domain_fleet::observation::{ListedInstance, Member, Observation};
 use domain_fleet::root_disk;
@@ -27,7 +27,8 @@ impl Departure {
         unit: &Unit,
         seen: impl Fn(&str) -> Option<&'a Observation>,
     ) -> Self {
-        // A stop keeps a root disk, and a move doesn't. So that choice needs `allow_stop`.
+        // A move discards the data on a root disk, unlike a stop. So a unit with such data moves only with
+        // `allow_stop`.
         let is_free = |spec: &AppSpec| {
             ties(spec).is_empty()
                 && seen(&spec.name)
@@ -43,8 +44,8 @@ impl Departure {
     }
 }
 
-/// Returns the moves that take `unit` off `member`: to its standby, and then to the least busy member. The first one
-/// without issues wins.
+/// Returns the possible moves of `unit` off `member`, best first: to its standby, then to the other members from the
+/// least busy one. The caller takes the first move without issues.
 pub fn evacuation_requests(
     fleet: &Fleet,
     unit: &Unit,

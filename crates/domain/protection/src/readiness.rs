@@ -1,4 +1,4 @@
-//! Tells the user whether a unit would fail over by itself now, and what stands in its way.
+//! Tells the user whether a unit (an app or a stack) would fail over automatically now, and otherwise what prevents it.
 
 use core::time::Duration;
 
@@ -17,7 +17,7 @@ use crate::network_lease::outlook::{is_evacuated, outlook};
 /// member.
 const PATIENCE: Duration = Duration::from_secs(2 * 60);
 
-/// Whether the failover of a unit with a standby needs a person.
+/// Whether a unit with a standby fails over automatically, or only after the user's confirmation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Readiness {
     /// The unit declares no automatic failover.
@@ -51,7 +51,8 @@ fn overdue(view: &FleetView<'_>, unit: &Unit) -> Option<String> {
     }
 }
 
-/// Returns the sentence that follows the age of the unit's copy; `None` without a standby, or during a failover.
+/// Returns the sentence about the failover that the status prints after the age of the unit's copy. Returns `None`
+/// without a standby, or during a failover.
 pub(crate) fn sentence(view: &FleetView<'_>, unit: &Unit) -> Option<String> {
     view.fleet.standby(unit)?;
     let home = failover::home(view, unit)
@@ -67,7 +68,8 @@ pub(crate) fn sentence(view: &FleetView<'_>, unit: &Unit) -> Option<String> {
         }
         (Readiness::Blocked(reason), by_hand) => {
             let first = format!("The {unit} can't fail over automatically now: {reason}.");
-            // Any other obstacle passes, or names its own remedy.
+            // Suggest `fence-confirm` only if the lease is broken or the member is offline. Any other obstacle is
+            // temporary, or its message names a remedy.
             let state = view.fleet.lease_members.get(home);
             let is_broken = state.is_some_and(|state| state.problem.is_some());
             let by_hand = by_hand.filter(|_| is_broken || view::is_offline(view, home));
@@ -125,7 +127,7 @@ pub(crate) fn problems(view: &FleetView<'_>, units: &[Unit], only: Option<&Unit>
     online.filter_map(problem).collect()
 }
 
-/// Whether a workload runs, but its member passes none of its packets.
+/// Whether a workload runs, but its member drops all its packets because the network lease has ended.
 pub fn is_cut_off(view: &FleetView<'_>, workload: &Workload) -> bool {
     let member = workload.member.as_ref();
     let state = member.and_then(|member| view.fleet.lease_members.get(member));

@@ -1,7 +1,8 @@
 //! Decides what happens to the workloads of a failed member.
 //!
-//! An exclusive workload may still run on a member that Incus lists as offline. So it restarts elsewhere only if all
-//! its disks are on a shared pool, and only after the member is *fenced*: there is evidence that the machine is off.
+//! An exclusive workload, such as a database, must never run twice, but it may still run on a member that Incus lists
+//! as offline. So it restarts elsewhere only if all its disks are on a shared pool, and only after the member is
+//! *fenced*: there is evidence that the machine is off.
 
 pub mod lease;
 mod outlook;
@@ -27,7 +28,7 @@ pub fn fence<'a>(view: &FleetView<'a>, member: &str) -> Option<&'a FenceRecord> 
         .filter(|fence| view.outages.get(member) == Some(&fence.outage))
 }
 
-/// Returns the TCP endpoints at the own addresses of the apps that run only on `member`.
+/// Returns the TCP endpoints at the `service.address` of each app that runs only on `member`.
 pub fn endpoints(fleet: &domain_fleet::store::Fleet, member: &str) -> Vec<std::net::SocketAddrV4> {
     let is_only_there = |app: &str| {
         let slots = fleet
@@ -79,7 +80,7 @@ fn apps_with(outlook: &Outlook, matches: fn(&Fate) -> bool) -> Vec<String> {
     Vec::from_iter(found.map(|(app, ..)| app.clone()).collect::<BTreeSet<_>>())
 }
 
-/// Returns what a person should do about a member that is not online.
+/// Returns advice for the user about a member that is not online.
 pub fn next_step(view: &FleetView<'_>, member: &str) -> String {
     let outlook = Outlook::of(view, member);
     let apps = apps_with(&outlook, Fate::needs_confirmation);

@@ -1,4 +1,5 @@
-//! Finds the units that a failover, an evacuation or a reboot has taken away from their home, and offers the way back.
+//! Finds the units (apps or stacks) that are away from their home, and suggests the moves that bring them back. A
+//! unit's home is the member that it had before a failover, an evacuation or a reboot moved it.
 
 use std::collections::BTreeSet;
 
@@ -35,7 +36,7 @@ impl WayHome {
     }
 }
 
-/// Returns the way home of all units that are away, or `only` that of one.
+/// Returns the moves home of all units that are away. With `only`, returns just those of that unit.
 pub fn ways(view: &FleetView<'_>, only: Option<&Unit>) -> Vec<WayHome> {
     let mut all: Vec<WayHome> = Vec::new();
     for (unit, (_, record)) in &view.fleet.data {
@@ -62,12 +63,12 @@ fn way(
     home: &str,
 ) -> Option<WayHome> {
     let fleet = view.fleet;
-    // A destroyed unit has no protection, and neither has an app that has joined a stack.
+    // Skip a destroyed unit and an app that has joined a stack. `protection` returns `None` for both.
     fleet
         .protection(unit)
         .filter(|_| duty::is_own(view, unit))?;
     let (member, declared) = (member_of(view, unit, place)?, fleet.declared_member(unit));
-    // A user who declares the present member has accepted it.
+    // If the configuration names the current member, the user has accepted that location.
     if member == home || declared == Some(member) {
         return None;
     }
@@ -106,7 +107,7 @@ fn way(
             to: home.to_owned(),
             from: None,
             replica: (has_replicas && declared.is_none()).then(|| place.to_owned()),
-            // The command names the apps that stop, and asks.
+            // `homelabctl move --home` lists the apps that will stop, and asks for confirmation.
             allow_stop: true,
             reason: "`homelabctl move --home`".to_owned(),
         },
@@ -131,7 +132,8 @@ fn member_of<'a>(view: &'a FleetView<'_>, unit: &Unit, place: &str) -> Option<&'
     }
 }
 
-/// Returns one note for all units that could go home now. It is no problem, because they run as declared.
+/// Returns one status note for all units that could move home now. It is a note and not a problem, because the units
+/// run as declared.
 pub fn offer(view: &FleetView<'_>, only: Option<&Unit>) -> Option<Finding> {
     let mut ways = ways(view, only);
     ways.retain(|way| way.obstacle.is_none());

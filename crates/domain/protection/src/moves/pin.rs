@@ -1,4 +1,5 @@
-//! Finds the member that has the data of an app or a stack that is declared again.
+//! Keeps an app or a stack on the member that has its data when it is created again after a failover. Also warns if it
+//! runs on another member than the configuration names.
 
 use domain_fleet::store::Fleet;
 use domain_fleet::unit::Unit;
@@ -12,7 +13,8 @@ fn after_failover<'a>(fleet: &'a Fleet, unit: &Unit, declared: Option<&str>) -> 
     former.contains(declared?).then_some(home)
 }
 
-/// Returns the spec of a create, on the member to which a failover has taken the app's data.
+/// Returns the spec for creating the app. If a failover has moved the app's data, the spec names the member with the
+/// data.
 #[must_use]
 pub fn app_with_member_of_data(spec: AppSpec, fleet: &Fleet) -> AppSpec {
     match after_failover(fleet, &Unit::of(&spec), spec.member()) {

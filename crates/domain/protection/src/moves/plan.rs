@@ -1,4 +1,5 @@
-//! The dry run of a move: what moves, how, and every reason why it can't.
+//! Plans the move of a unit (an app or a stack) to another member, without changing anything: what moves, by which
+//! method, and which issues prevent the move.
 
 use domain_fleet::moves::MoveRecord;
 use domain_fleet::moves::method::Method;
@@ -18,7 +19,7 @@ pub struct Request {
     pub to: String,
     /// The member that an evacuation or a reboot empties. Only its workloads move, and it stays their home.
     pub from: Option<String>,
-    /// Moves only this replica: its ordinal.
+    /// The ordinal of the only replica to move. `None` moves all replicas.
     pub replica: Option<String>,
     pub allow_stop: bool,
     /// Why the unit moves, for the history.
@@ -33,7 +34,7 @@ pub struct Plan {
     pub workloads: Vec<Workload>,
     /// The local volumes that are not on the new member yet, each with its replica. A stack's volumes have none.
     pub volumes: Vec<(Option<Place>, StoredVolume)>,
-    /// The reasons why the move can't work.
+    /// The issues that prevent the move.
     pub issues: Vec<Issue>,
     /// What the move interrupts and deletes, one sentence per line.
     effects: Vec<String>,
@@ -67,7 +68,8 @@ impl Plan {
             request,
         };
         if plan.method != Method::Copy {
-            // The app no longer declares these volumes.
+            // Only `Method::Copy` moves volumes. With another method, these are volumes that the app no longer
+            // declares.
             plan.volumes.clear();
         }
         plan.issues = check::all(&plan, site);

@@ -1,4 +1,5 @@
-//! Decides which data and which images a restore gives to a unit, whose declaration may have changed since the point.
+//! Decides which data and which images a restore gives to a unit (an app or a stack). The data comes from a restore
+//! point, such as a snapshot or a backup. The unit's declaration may have changed since that point.
 
 use domain_fleet::data::lineage;
 use domain_fleet::data::matching::{Certainty, match_volumes};
@@ -16,7 +17,9 @@ use super::RestoreRequest;
 type Pair<'a> = (Source, Option<&'a Source>);
 
 impl RestoreRequest {
-    /// Returns the new volumes with their keys, and a restore that replaces none yet. Adds the `reasons` against it.
+    /// Returns the new volumes with their config keys, and a `Restore` whose `replaced` is still empty. Appends
+    /// validation errors to `reasons`.
+    ///
     /// With `needs_all`, a volume that the point lacks is created empty. Otherwise it stays as it is, if it exists.
     pub(crate) fn content(
         &self,
@@ -73,7 +76,7 @@ impl RestoreRequest {
         };
         let declared = site.fleet.declared_volumes(&self.unit, &site.facts.project);
         let with_keys = |(mut new, origin): Pair<'_>| {
-            // A lost volume gets back the user's schedule of snapshots.
+            // Carry over the `snapshots.*` keys, so that a lost volume gets the user's snapshot schedule back.
             for (key, value) in origin
                 .iter()
                 .flat_map(|old| &old.keys)
@@ -91,7 +94,7 @@ impl RestoreRequest {
                 lineage::mark_origin(&mut new, &self.point, old);
             }
             new.keys.remove(key::NEW);
-            // Only an empty volume may get the files of an image.
+            // Mark only empty volumes as new, because a new volume may be filled with the files of the image.
             let empty = declared
                 .iter()
                 .find(|one| origin.is_none() && one.has_name(&new.name));
@@ -137,7 +140,8 @@ impl RestoreRequest {
         );
         let mut pairs = Vec::from_iter(chosen.into_iter().zip(origins.clone()));
         pairs.extend(others.into_iter().map(|new| (new, None)));
-        // A stack keeps the volumes that it no longer declares. restic restores each volume only once.
+        // Include the volumes that a stack no longer declares but still keeps. A volume of a backup can be the origin
+        // of only one volume, because restic restores it only once.
         let may_repeat = needs_all && point.kind != PointKind::Backup;
         for kept in site
             .data_volumes(unit)
@@ -196,7 +200,7 @@ impl RestoreRequest {
         origins.into_iter().filter_map(check).collect()
     }
 
-    /// Returns the images that have run on the restored data, by the name that each app has today.
+    /// Returns the images that ran on the restored data, keyed by each app's current name.
     fn images(&self, site: &Site, pairs: &[Pair<'_>]) -> Images {
         let (current, then) = (site.fleet.images_of(&self.unit), &self.point.images);
         if self.is_failover || self.options.keeps_images {
@@ -210,7 +214,8 @@ impl RestoreRequest {
                 then.get((*origin)?.keys.get(key::APP)?)?.clone(),
             ))
         }));
-        // An older program must not run on the newer data of a volume that --into leaves alone.
+        // Keep the current image of an app with a volume that `--into` leaves out. An older program must not run on
+        // newer data.
         let mut kept = site.wanted_volumes(&self.unit);
         kept.retain(|one| !self.is_chosen(&one.into()));
         images.retain(|app, _| {
@@ -223,7 +228,8 @@ impl RestoreRequest {
                 && kept.iter().all(|one| one.config.get(key::APP) != Some(app))
         });
         for (app, image) in &mut images {
-            // These know their OCI configuration, and how the user has spelled them. A backup doesn't.
+            // Prefer a current or recorded image with the same digest. Unlike the image in a backup, it has the OCI
+            // configuration and the user's spelling of the reference.
             let recorded = site
                 .fleet
                 .data

@@ -1,4 +1,6 @@
-//! The dry run of a restore or a failover: what it changes, or why it can't work.
+//! Plans and validates a restore or a failover, without changing anything. A restore replaces the data of a unit (an
+//! app or a stack) with a restore point, such as a snapshot or a backup. A failover is a restore of the newest standby
+//! copy.
 
 use domain_fleet::data::DataRecord;
 use domain_fleet::data::point::Point;
@@ -19,7 +21,7 @@ use domain_workloads::rollout::relocation::ties;
 use super::check;
 use crate::autostart;
 
-/// What a person can choose about a restore.
+/// The user's options for a restore.
 #[derive(Debug, Clone, Default)]
 pub struct RestoreOptions {
     /// The name of another app, stack or volume, to which the point belongs.
@@ -36,13 +38,13 @@ pub struct RestoreRequest {
     pub unit: Unit,
     pub point: Point,
     pub options: RestoreOptions,
-    /// The outage in which a person has fenced the unit's member.
+    /// The outage for which the user has confirmed that the unit's member is off.
     pub outage: Option<String>,
     pub is_failover: bool,
 }
 
 impl RestoreRequest {
-    /// Returns the record that begins the restore, or all reasons against it. `author.at` must be unique.
+    /// Returns the record that begins the restore, or all validation errors. `author.at` must be unique.
     pub fn plan(
         &self,
         site: &Site,
@@ -107,7 +109,7 @@ impl RestoreRequest {
                 .map(|tie| format!("{unit} uses {tie} of its member")),
         );
         self.check_members(site, &from, &to, &volumes, &mut reasons);
-        // The workloads and volumes of an offline member stay until it returns.
+        // Skip these checks for an offline member, because its workloads and volumes are left alone until it returns.
         if site.is_reachable(&from) {
             let workloads = site
                 .apps
@@ -160,7 +162,8 @@ impl RestoreRequest {
             volumes,
             rounds: 0,
         };
-        // The old volumes of a replaced move stay, because they may be newer than the point.
+        // If this restore replaces an unfinished move, that move's old volumes are kept. They may be newer than the
+        // point.
         Ok(MoveRecord {
             restore: Some(Restore {
                 replaced: (replaced, site.fleet.images_of(unit)),
@@ -171,7 +174,8 @@ impl RestoreRequest {
         })
     }
 
-    /// Refuses while an offline standby may still run a copy. It would overwrite what may be the newest data there.
+    /// Fails while an offline standby may still be running a copy. That copy would overwrite the standby's data, which
+    /// may be the newest.
     fn check_late_copy(&self, site: &Site, to: &str) -> Result<(), String> {
         let record = site.fleet.data_of(&self.unit);
         let Some(state) = record.and_then(|record| record.standby.as_ref()) else {
@@ -192,7 +196,8 @@ impl RestoreRequest {
         ))
     }
 
-    /// Returns why a lost volume must not start empty. A failover has no better choice, and `backup = false` allows it.
+    /// Fails if the restore would recreate a lost volume empty. A failover is exempt because it has no better choice,
+    /// and so is a volume with `backup = false`.
     fn check_empty_volumes(&self, site: &Site, restore: &Restore) -> Result<(), String> {
         let Self { unit, point, .. } = self;
         let mut exempt = site.excluded_volumes(unit);
@@ -228,7 +233,8 @@ impl RestoreRequest {
         )
     }
 
-    /// Returns the member that gets the new volumes. The unit goes to its own copies, and other data comes to the unit.
+    /// Returns the member that gets the new volumes. To restore one of its own points in the cluster, the unit moves to
+    /// that point's member. Any other data is brought to the unit.
     fn destination(&self, site: &Site, home: &str) -> String {
         let Self { unit, point, .. } = self;
         let record = site.fleet.data_of(unit);

@@ -1,10 +1,11 @@
-//! Tells whether `homelabctl cp` has written to the live data. A copy has no record, so nothing waits for it.
+//! Checks whether an upload by `homelabctl cp` has reached the live data. An upload is not recorded in the fleet, so
+//! other operations don't wait for it.
 
 use domain_fleet::observation::Workload;
 use domain_fleet::operation::{self, Kind, Target};
 use domain_fleet::view::FleetView;
 
-/// Returns why an upload to `workload` may be lost. `view` must have been read after the last write.
+/// Fails if an upload to `workload` may have been lost. `view` must have been read after the last write.
 pub fn check_upload(view: &FleetView<'_>, app: &str, workload: &Workload) -> Result<(), String> {
     let now = view
         .apps
@@ -13,7 +14,7 @@ pub fn check_upload(view: &FleetView<'_>, app: &str, workload: &Workload) -> Res
     let cause = match operation::blocker(view.fleet, Kind::FileCopy, &[Target::App(app)], view.now)
     {
         Some(other) => format!("{other} has begun"),
-        // Each move and restore that switches the volumes also replaces the workloads.
+        // Checking the workload is enough: each move or restore that switches the volumes also replaces the workloads.
         None if now.is_none_or(|now| now.member != workload.member || now.released) => {
             format!("workload {} was replaced or moved", workload.name)
         }

@@ -1,7 +1,9 @@
-//! The acting agent's proof that a lease has ended.
+//! Lets the acting agent prove that a unit's network lease has ended, so that an automatic failover is safe. The
+//! lease's holder needs grants from a majority of the voters (the members' agents) to renew it.
 //!
-//! It polls the voters, begins the failover, writes a fenced record, and polls again with that record's epoch. The first
-//! poll only keeps it from fencing a healthy holder. After the second one, no majority grants an earlier epoch.
+//! The acting agent polls the voters, begins the failover, writes a holder record marked as fenced, and polls again
+//! with that record's epoch (its revision number). The first poll only keeps it from fencing a healthy holder. After
+//! the second one, no majority grants an earlier epoch.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -18,10 +20,12 @@ use super::message::Message;
 use super::{Hearing, LONGEST_LEASE, PROVEN_SILENCE, outlook};
 use crate::duty;
 
-/// An answer counts only within this time, because a person may release the lease after its voter has gone off.
+/// The timeout of a poll. A later answer doesn't count, because its voter may have gone off since, and the user may
+/// then have released the lease.
 pub const POLL_TIME: Duration = Duration::from_secs(1);
 
-/// Returns the copy and the record of a unit whose member is offline, and that may fail over by itself.
+/// Returns the standby copy and the holder record of `unit`, if its member is offline and it may fail over
+/// automatically.
 pub fn candidate<'a>(view: &FleetView<'a>, unit: &Unit) -> Option<(&'a Point, &'a HolderRecord)> {
     let (_, record) = view.fleet.holders.get(unit)?;
     let is_due = view::is_offline(view, &record.member)
@@ -31,7 +35,8 @@ pub fn candidate<'a>(view: &FleetView<'a>, unit: &Unit) -> Option<(&'a Point, &'
     Some((copy, record))
 }
 
-/// Returns the hooked workloads of `app` that would start cut off, because their member doesn't hold the lease yet.
+/// Returns the guarded workloads of `app` that would start without network access, because their member doesn't hold
+/// the lease yet.
 pub fn closed_at_start<'a>(
     view: &'a FleetView<'_>,
     app: &str,
@@ -49,7 +54,7 @@ pub fn closed_at_start<'a>(
         .filter(|(_, record)| !record.fenced && hearing.present.contains(&record.boot))
         .map(|(_, record)| &record.member);
     let closed = observation.workloads.iter();
-    // The hook of an agent guards no card.
+    // An agent has a start hook too, but that hook guards no NIC.
     let has_guard = |name| {
         observation
             .guarded
@@ -60,7 +65,7 @@ pub fn closed_at_start<'a>(
     closed.map(|one| &one.name).collect()
 }
 
-/// One round of questions to the voters of a record.
+/// One poll, which asks the voters of a holder record how long ago they last granted a renewal.
 #[derive(Debug)]
 pub struct Poll {
     record: HolderRecord,
@@ -71,7 +76,7 @@ pub struct Poll {
 }
 
 impl Poll {
-    /// `fence` is the epoch of a fenced record that a read has shown as the highest. `id` must be random.
+    /// `fence` is the epoch of a fenced record, once a read has confirmed it as the highest epoch. `id` must be random.
     pub fn new(record: HolderRecord, fence: Option<u64>, id: u64, now: Duration) -> Self {
         Self {
             record,
@@ -110,7 +115,8 @@ impl Poll {
         }
     }
 
-    /// Returns the shortest silence, once a majority has reported one that is long enough.
+    /// Returns the shortest reported silence (the time since a voter's last grant), once a majority has reported one
+    /// that is long enough.
     pub fn proof(&self) -> Option<Duration> {
         let voters = &self.record.voters;
         let is_proven = voters.has_majority(|boot| self.silences.contains_key(boot));
@@ -118,7 +124,8 @@ impl Poll {
     }
 }
 
-/// Judges the result of a poll. Returns the longest time of writes that the failover loses.
+/// Checks the result of a poll against `max_loss`. Returns an upper bound for the period of writes that the failover
+/// loses.
 ///
 /// `age` is the age of the copy after the poll.
 pub fn check_proof(

@@ -1,4 +1,5 @@
-//! Writes the start hooks that load the kernel's table. They run as root on the member, and contain no text of a user.
+//! Renders the LXC start hooks that load the nftables table for network leases. The table drops the packets of a
+//! *guarded* MAC address unless it has a lease. The hooks run as root on the member, and contain no user-supplied text.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +9,7 @@ use domain_spec::app::oci::raw_lxc;
 use domain_spec::hook::{Hook, Mark, Script, one_line};
 use domain_spec::service::stable_hash;
 
-/// Without this setting, a workload could leave its guard by sending from another MAC address.
+/// Without this setting, a workload could bypass its guard by sending from another MAC address.
 const MAC_FILTERING: &str = "security.mac_filtering";
 
 const TABLE: &str = include_str!("lease.nft");
@@ -32,21 +33,21 @@ pub fn folder(fleet_project: &str) -> String {
     format!("{FOLDERS}/{:08x}", stable_hash(fleet_project))
 }
 
-/// Returns the owner and the config of the bridge between an agent's two cards. It has no address. The agents' other
-/// bridge won't do, because Incus refuses two cards of one instance on a bridge with DNS.
+/// Returns the owner and the config of the bridge between an agent's two lease NICs. The bridge has no address. The
+/// agents' other bridge can't be used, because Incus refuses two NICs of one instance on a bridge with DNS.
 pub fn bridge(agent_app: &str) -> (String, BTreeMap<String, String>) {
     let keys = ["ipv4.address", "ipv6.address", "dns.mode"];
     let config = keys.map(|key| (key.to_owned(), "none".to_owned()));
     (format!("{agent_app}.lease"), config.into())
 }
 
-/// Returns the name on the member of the card through which an agent commands the table.
+/// Returns the host-side name of the NIC through which an agent sends commands to the nftables table.
 pub fn gate_name(project: &str, agent: &str) -> String {
     format!("hlgate{:08x}", stable_hash(&format!("{project}/{agent}")))
 }
 
-/// Returns the change that guards a container at each start, or why no guard could cut it off. The start fails if the
-/// guard does. `config` and `devices` include the profiles.
+/// Returns the change that guards a container at each start, or an error if a guard couldn't cut the container off. If
+/// the hook fails, the container doesn't start. `config` and `devices` include the profiles.
 pub fn for_workload(config: &BTreeMap<String, String>, devices: &Devices) -> Result<Patch, String> {
     let nics = Nics::of(config, devices, false);
     let mut filtered = Devices::new();
@@ -84,8 +85,8 @@ pub fn for_workload(config: &BTreeMap<String, String>, devices: &Devices) -> Res
     })
 }
 
-/// Returns the change that makes an agent's start load the tables, and create its [`folder`]. That hook always succeeds.
-/// `bridge` is the one through which the agents reach the network.
+/// Returns the change that adds an agent's start hook, which loads the tables and creates the agent's [`folder`]. That
+/// hook always succeeds. `bridge` is the one through which the agents reach the network.
 pub fn for_agent(
     config: &BTreeMap<String, String>,
     fleet_project: &str,
@@ -109,7 +110,7 @@ pub fn for_agent(
     Ok(with_hook(config, Some(hook)))
 }
 
-/// Fails unless Incus restarts an agent that exits, which runs its hooks.
+/// Fails unless Incus restarts an agent that exits. The agent needs that restart to run its start hooks.
 pub fn check_autorestart(config: &BTreeMap<String, String>) -> Result<(), String> {
     if !config
         .get("boot.autorestart")

@@ -1,4 +1,9 @@
-//! The holder's part for one unit: when it holds the lease, which voters it needs, and which record it writes next.
+//! The holder's side of the network lease of one unit. The holder is the agent on the unit's member, and renews the
+//! lease with grants from the voters (the members' agents). This file decides when it holds the lease, which voters it
+//! needs, and which holder record it writes next.
+//!
+//! A record's *epoch* is its revision number. A record is *armed* if it lists voters, which allows an automatic
+//! failover. A *beat* is one renewal, once a second.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +14,8 @@ use serde::{Deserialize, Serialize};
 
 use super::Situation;
 
-/// Incus may still remove a hook after the agent has given that request up. So the holder arms only this many beats later.
+/// How many beats the holder waits after a request to remove a hook before it arms again. Incus may still execute that
+/// request after the agent has stopped waiting for it.
 const BEATS_AFTER_UNHOOKING: u32 = 120;
 
 /// A request to Incus. It may fail, or take effect much later.
@@ -25,21 +31,22 @@ pub enum Step {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Holding {
     pub(super) id: LeaseId,
-    /// The highest epoch that a read has shown.
+    /// The highest epoch that this member has read.
     pub(super) epoch: u64,
     /// The highest epoch of an armed record that this member has tried to write.
     attempted: u64,
     pub(super) holds: bool,
-    /// The voters of any record of this member that is the highest one, or may still become it.
+    /// The voters whose grants a renewal needs: those of any record of this member that has the highest epoch, or may
+    /// still get it.
     pub(super) needs: Voters,
-    /// Whether a person has confirmed that a majority of `needs` is off.
+    /// Whether the user has confirmed that a majority of `needs` is off.
     pub(super) is_released: bool,
     pub(super) workloads: Cards,
-    /// The cards that must stay guarded. The holder opens all of them.
+    /// The NICs that must stay guarded. Each renewal lets all of them pass packets.
     pub(super) macs: BTreeSet<Mac>,
-    /// The beats until no removal of a hook is on its way any more.
+    /// The number of beats until no request to remove a hook can still be in flight.
     pub(super) unhooking: u32,
-    /// The grants of the current beat, while it still needs some.
+    /// The voters that have granted the current beat. `None` if the beat needs no more grants.
     #[serde(skip)]
     pub(super) grants: Option<BTreeSet<BootId>>,
     /// Whether a majority has granted a beat since `needs` was set.
@@ -73,7 +80,8 @@ impl Holding {
         (self.needs, self.grants, self.has_won) = (voters, None, false);
     }
 
-    /// Learns from a read that shows `record` as the highest one. The read must not be older than an earlier one.
+    /// Updates the state from a read in which `record` has the highest epoch. The read must not be older than an
+    /// earlier one.
     pub(super) fn observe(&mut self, boot: BootId, situation: &Situation, record: &HolderRecord) {
         if situation.epoch > self.epoch {
             self.epoch = situation.epoch;
@@ -84,19 +92,20 @@ impl Holding {
             }
         }
         self.holds &= !situation.is_abandoned;
-        // A card stays guarded while any record that lists it can lead to a failover.
+        // A NIC stays guarded while any record that lists it can lead to a failover.
         if self.epoch >= self.attempted && !situation.is_abandoned {
             self.macs.clear();
         }
         self.workloads.clone_from(&situation.guarded);
         self.macs.extend(self.workloads.values().flatten());
-        // After a reboot, a hook may have guarded a card of the record for a workload that is gone by now.
+        // Keep the record's NICs too. After a reboot, a hook may have guarded one for a workload that is gone by now.
         if record.member == situation.member && (record.is_armed() || situation.may_claim) {
             self.macs.extend(record.workloads.values().flatten());
         }
     }
 
-    /// Returns the record to write after `record`. `is_open` says whether the kernel has confirmed the lease of a card.
+    /// Returns the record to write after `record`, if any. `is_open` says whether the kernel has confirmed the lease of
+    /// a NIC.
     pub(super) fn next_record(
         &mut self,
         boot: BootId,
@@ -118,7 +127,8 @@ impl Holding {
         } else if wanted.is_empty() {
             wanted
         } else if self.needs.is_empty() {
-            // Earlier renewals needed no grants. So the voters' silence proves something only after a beat that they grant.
+            // Don't write the armed record yet. Earlier renewals needed no grants, so the voters' silence proves that
+            // the lease has ended only after they have granted a beat.
             self.set_needs(wanted);
             return None;
         } else {

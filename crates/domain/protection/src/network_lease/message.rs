@@ -1,4 +1,5 @@
-//! What an agent says to its kernel and to the other agents.
+//! The messages of the network lease protocol. An agent exchanges commands and answers with its member's kernel, and
+//! broadcasts to the other agents. A lease's *holder* renews it with grants from the *voters*, the members' agents.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -8,7 +9,8 @@ use domain_fleet::store::network_lease::{BootId, LeaseId};
 use domain_spec::value::mac::Mac;
 use serde::{Deserialize, Serialize};
 
-/// The number of one beat. The kernel keeps it for 2 s, so a command that arrives later has no effect.
+/// The number that identifies one beat (one renewal). The kernel keeps it for 2 s, so a command that arrives later has
+/// no effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Ticket(u64);
@@ -38,9 +40,9 @@ impl Ticket {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Command {
     Store(Ticket),
-    /// Guards the card, and leases it for 15 s.
+    /// Guards the NIC, and lets it pass packets for 15 s.
     Open(Ticket, Mac),
-    /// Ends the guard, so that the card needs no lease.
+    /// Removes the guard, so that the NIC passes packets without a lease.
     Unguard(Ticket, Mac),
     Probe(Mac),
 }
@@ -81,7 +83,8 @@ pub enum Message {
         ticket: Ticket,
         from: BootId,
     },
-    /// The acting agent asks how long ago the voters have granted. They refuse all epochs below `fence` from now on.
+    /// The acting agent asks the voters how long ago they last granted. From now on they refuse all epochs below
+    /// `fence`.
     Poll {
         lease: LeaseId,
         fence: Option<u64>,
@@ -101,6 +104,6 @@ pub enum Output {
     Lan(Message),
     /// Asks a member's kernel by ARP whether it is alive.
     Ping(Ipv4Addr),
-    /// Makes the own kernel reset its connections to this port for 3 s.
+    /// Makes this member's kernel reset its connections to this address and port for 3 s.
     Reset(SocketAddrV4),
 }

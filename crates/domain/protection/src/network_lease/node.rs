@@ -1,6 +1,8 @@
-//! The state machine of one member, as the holder of its units and as a voter for all.
+//! The network lease state machine of one member. As a *holder*, it renews the leases of the member's own units once
+//! per *beat* (a second). As a *voter*, it grants renewals for all units.
 //!
-//! Only the agent with the member's lock has a [`Node`]. It stores the [`Memory`] before it acts on any result.
+//! Only the agent that has the member's lock has a [`Node`]. That agent must store the [`Memory`] before it acts on any
+//! result.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,14 +17,14 @@ use super::holder::{Holding, Step};
 use super::message::{Answer, CardState, Command, Message, Output, Ticket};
 use super::voter::Voter;
 
-/// What the agents of a member share until its next boot.
+/// The state that the agents of a member share until the member's next boot.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Memory {
     boot: BootId,
     voter: Voter,
     /// By [`Unit::key`].
     holdings: BTreeMap<String, Holding>,
-    /// The cards whose guard the kernel has yet to end.
+    /// The NICs whose guard the kernel still has to remove.
     retired: BTreeSet<Mac>,
 }
 
@@ -37,7 +39,7 @@ impl Memory {
     }
 }
 
-/// What the kernel's last answer has said about the table.
+/// The state of the nftables table, according to the kernel's last answer.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Table {
     #[default]
@@ -59,7 +61,7 @@ pub struct Node {
 }
 
 impl Node {
-    /// `ticket` must be random, so that no number of an earlier agent is used again.
+    /// `ticket` must be random, so that this agent doesn't reuse a ticket of an earlier agent.
     pub fn new(mut memory: Memory, ticket: Ticket, now: Duration) -> Self {
         memory.voter.begin(now);
         Self {
@@ -103,7 +105,7 @@ impl Node {
                 self.cards.remove(&mac);
                 self.is_changed |= self.memory.retired.remove(&mac);
             }
-            // A late answer about a retired card must not pass for the state of a later guard.
+            // Ignore a late answer about a retired NIC, so that it isn't mistaken for the state of a later guard.
             Answer::Card(mac, _) if self.memory.retired.contains(&mac) => {}
             Answer::Card(mac, state) => drop(self.cards.insert(mac, state)),
             Answer::TableGone => {
@@ -115,7 +117,8 @@ impl Node {
         Vec::new()
     }
 
-    /// Asks for grants only now, because the 2 s of the ticket must begin before them.
+    /// Renews the leases, after the kernel has confirmed the ticket. Grants are requested only now, because the
+    /// ticket's 2 s must begin before any grant.
     fn renew(&mut self, now: Duration) -> Vec<Output> {
         let ticket = self.ticket;
         let retired = self.memory.retired.iter();
@@ -202,7 +205,8 @@ impl Node {
         open(holding, self.ticket).collect()
     }
 
-    /// Learns from one read of the cluster. `new_id` must be random; the first record of a unit gets it.
+    /// Updates the state from one read of the cluster, and returns the requests to send to Incus. `new_id` must be
+    /// random; it becomes the lease id of a unit's first record.
     pub fn observe(&mut self, situation: &Situation, new_id: LeaseId) -> Vec<Step> {
         let (boot, before) = (self.memory.boot, self.macs());
         let write = |record| Step::Write(situation.unit.clone(), situation.epoch + 1, record);
@@ -215,7 +219,7 @@ impl Node {
         if holding.id != record.id {
             *holding = Holding::new(record.id, core::mem::take(&mut holding.macs));
         }
-        // A database leader that was replaced can still answer from its old state.
+        // Ignore a stale read. A database leader that was replaced can still answer from its old state.
         if situation.epoch < holding.epoch {
             return Vec::new();
         }
@@ -232,8 +236,8 @@ impl Node {
         steps
     }
 
-    /// Renews without grants from now on, because a person has confirmed that most voters are off. Returns the units.
-    /// Skips a unit whose majority `is_heard`.
+    /// Renews leases without grants from now on, because the user has confirmed that most voters are off. Returns the
+    /// affected units. Skips a unit if `is_heard` is true for a majority of its voters.
     pub fn release(&mut self, is_heard: impl Fn(&BootId) -> bool) -> Vec<Unit> {
         let mut units = Vec::new();
         for (key, holding) in &mut self.memory.holdings {
@@ -263,7 +267,7 @@ impl Node {
         self.unanswered_beats
     }
 
-    /// Whether this member still guards a card, or needs voters.
+    /// Whether this member still guards a NIC, or needs voters.
     pub fn is_guarding(&self) -> bool {
         let mut holdings = self.memory.holdings.values();
         !self.memory.retired.is_empty()
@@ -279,8 +283,9 @@ impl Node {
         closed.map(|(name, _)| name.clone()).collect()
     }
 
-    /// Counts what the holders wait for before they write a record: won beats, removals of hooks and open cards. A change
-    /// needs a new read.
+    /// Counts the conditions that a holder waits for before it writes a record: the holdings with a granted beat or a
+    /// pending hook removal, and the NICs that have a lease. When a count changes, the caller must read the cluster
+    /// again.
     pub fn progress(&self) -> (usize, usize) {
         let holdings = self.memory.holdings.values();
         let won = holdings.filter(|one| one.has_won || one.unhooking > 0);

@@ -1,4 +1,6 @@
-//! Says whether a unit would fail over by itself now, and otherwise why not.
+//! Predicts whether a unit (an app or a stack) would fail over automatically now, and otherwise explains why not. Such
+//! a failover needs a usable standby copy, a quorum, and an *armed* network lease: one that the unit's member can only
+//! renew with grants from a majority of the agents (the *voters*).
 
 use domain_fleet::data::point::Point;
 use domain_fleet::observation::MemberStatus;
@@ -11,7 +13,7 @@ use super::LONGEST_LEASE;
 use super::situation::workloads_on;
 use crate::failover;
 
-/// Returns the copy from which the unit restarts without a person if its member fails now, or has failed.
+/// Returns the copy from which the unit restarts automatically if its member fails now, or has failed.
 pub fn outlook<'a>(view: &FleetView<'a>, unit: &Unit) -> Result<&'a Point, String> {
     if !view.fleet.has_auto_failover(unit) {
         return Err("its failover is manual".to_owned());
@@ -56,13 +58,14 @@ pub fn outlook<'a>(view: &FleetView<'a>, unit: &Unit) -> Result<&'a Point, Strin
     }
 }
 
-/// Incus never lists an evacuated member as offline, so nothing fails over from it.
+/// Whether `member` is evacuated. Incus never lists an evacuated member as offline, so nothing fails over from it.
 pub fn is_evacuated(view: &FleetView<'_>, member: &str) -> bool {
     let mut members = view.members.iter();
     members.any(|one| one.name == member && one.status == MemberStatus::Evacuated)
 }
 
-/// Returns the record, if the silence of its voters would prove that all `workloads` on `home` are cut off.
+/// Returns the record if it is armed and covers all `workloads` on `home`. Only then does the voters' silence prove
+/// that those workloads are cut off.
 pub fn check_armed<'a, 'b>(
     record: Option<&'a HolderRecord>,
     home: &str,
@@ -77,14 +80,14 @@ pub fn check_armed<'a, 'b>(
     }
 }
 
-/// Returns how many more members than a majority are online beside `member`, or `None` if they are no majority.
+/// Returns by how many the online members other than `member` exceed a majority, or `None` if they are not a majority.
 pub fn spare_members(view: &FleetView<'_>, member: &str) -> Option<usize> {
     let others = view.members.iter().filter(|one| one.name != member);
     let online = others.filter(|one| one.status == MemberStatus::Online);
     online.count().checked_sub(view.members.len() / 2 + 1)
 }
 
-/// Checks all that a failover needs besides the lease.
+/// Checks all preconditions of a failover except the lease.
 pub(super) fn check_possible<'a>(
     view: &FleetView<'a>,
     unit: &Unit,
@@ -114,7 +117,7 @@ pub(super) fn check_possible<'a>(
             },
         );
     }
-    // The loss of an offline member has stopped growing. The fence measures it.
+    // Skip the age check for an offline member. It takes no more writes, and `fence` computes the actual loss.
     let age = view.now.since(copy.at);
     if age + LONGEST_LEASE > standby.max_loss() && !view::is_offline(view, home) {
         return Err(format!(
@@ -125,7 +128,7 @@ pub(super) fn check_possible<'a>(
     Ok(copy)
 }
 
-/// Returns the members that have announced a voter.
+/// Returns the members whose agent has announced itself as a voter, each with its boot id.
 pub(super) fn voters(view: &FleetView<'_>) -> Voters {
     let announced = view.members.iter().filter_map(|member| {
         let boot = view.fleet.lease_members.get(&member.name)?.boot?;

@@ -1,5 +1,6 @@
-//! Tracks which voters an agent hears, and which members have died. No guarantee depends on it: it only keeps an agent
-//! from arming or fencing in vain, and shortens the wait for Incus.
+//! Tracks which voters (the members' agents) this agent hears on the LAN, and which members have died. The safety of
+//! network leases doesn't depend on this. It only keeps an agent from arming or fencing a lease in vain, and shortens
+//! the time that Incus waits for a dead database leader.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,10 +11,10 @@ use domain_fleet::store::network_lease::{BootId, HolderRecord};
 use super::PROVEN_SILENCE;
 use super::message::{Message, Output};
 
-/// A longer gap between two frames interrupts the hearing.
+/// A voter no longer counts as heard after this long without a frame from it.
 const GAP: Duration = Duration::from_secs(3);
 
-/// A holder gives a voter up after this time, which leaves it time to disarm before its lease ends.
+/// A holder stops relying on a silent voter after this time. That leaves it time to disarm before its lease ends.
 const PATIENCE: Duration = Duration::from_secs(8);
 
 /// The ports of a switch come up one by one. So an agent fences only after it has heard the others for this long.
@@ -22,7 +23,7 @@ const SETTLING_TIME: Duration = Duration::from_secs(10);
 /// A member is dead if neither its agent nor its kernel has answered for this long.
 const DEAD_AFTER: Duration = Duration::from_secs(5);
 
-/// Other fleets on the LAN count too.
+/// The maximum number of tracked peers. Agents of other fleets on the LAN count too.
 const MAX_PEERS: usize = 64;
 
 /// The voters that an agent hears, including its own member.
@@ -32,14 +33,15 @@ pub struct Hearing {
     pub present: BTreeSet<BootId>,
     /// Heard without a gap for 10 s.
     pub settled: BTreeSet<BootId>,
-    /// They have heard this member too, in the last 8 s.
+    /// The voters that have reported in the last 8 s that they hear this member too.
     pub mutual: BTreeSet<BootId>,
     /// Heard so recently that their lease may still last.
     pub recent: BTreeSet<BootId>,
 }
 
 impl Hearing {
-    /// Whether a poll may show that the lease has ended. A fenced holder gets no grants, even if it is heard.
+    /// Whether a poll is worthwhile, because it may show that the lease has ended. A fenced holder gets no grants, even
+    /// if it is heard.
     pub fn suspects(&self, record: &HolderRecord) -> bool {
         (record.fenced || !self.recent.contains(&record.boot))
             && record
@@ -58,9 +60,9 @@ struct Peer {
 #[derive(Debug, Default)]
 pub struct Peers {
     peers: BTreeMap<BootId, Peer>,
-    /// The Incus port of each member of this cluster, and the voter that the member has last announced.
+    /// The Incus address of each member of this cluster, and the boot id that the member has last announced as a voter.
     members: BTreeMap<SocketAddrV4, Option<BootId>>,
-    /// When each member has last shown that it is alive. A member that never has may be on another LAN.
+    /// When each member has last shown that it is alive. A member without an entry may be on another LAN.
     alive: BTreeMap<Ipv4Addr, Duration>,
 }
 
@@ -120,10 +122,11 @@ impl Peers {
         }
     }
 
-    /// Returns what the voter `own` sends each second.
+    /// Returns the messages that the voter `own` sends each second.
     ///
-    /// Incus waits 30 s on its connection to a dead database leader, unless that connection is reset. A dead agent alone
-    /// must not cut its Incus off, so the member's kernel must be silent too.
+    /// They include a reset of the connections to a dead member, because Incus otherwise waits 30 s on a dead database
+    /// leader. A member counts as dead only if its kernel is silent too, so that a dead agent doesn't cut off a healthy
+    /// Incus.
     pub fn beat(&self, own: BootId, now: Duration) -> Vec<Output> {
         let hears = self.hearing(None, now).present;
         let heard = self.members.values().flatten();

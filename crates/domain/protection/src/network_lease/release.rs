@@ -1,7 +1,8 @@
-//! The datagrams with which a person releases the leases of a member whose voters are off.
+//! The UDP messages with which the user releases a member's network leases. A member normally needs a majority of the
+//! agents to renew its leases. If most members are off, a release lets it renew them alone.
 //!
-//! Incus answers nothing without a quorum. So `homelabctl` broadcasts on the LAN, and signs a challenge of the agent with a
-//! certificate that the cluster trusts.
+//! Incus answers no request without a quorum. So `homelabctl` broadcasts on the LAN, and signs the agent's challenge
+//! with a certificate that the cluster trusts.
 
 use domain_fleet::unit::Unit;
 use serde::{Deserialize, Serialize};
@@ -20,7 +21,7 @@ pub struct Request {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Proof {
     pub challenge: u64,
-    /// The fingerprint of the person's certificate.
+    /// The fingerprint of the user's certificate.
     pub fingerprint: String,
     /// The signature of [`Request::text_to_sign`].
     pub signature: String,
@@ -32,7 +33,7 @@ pub enum Reply {
     Challenge(u64),
     /// The certificate has no full access to the cluster, or the signature is wrong.
     Untrusted,
-    /// Empty if no unit waits for voters.
+    /// The units whose leases were released. Empty if no unit was waiting for voters.
     Released(Vec<Unit>),
 }
 

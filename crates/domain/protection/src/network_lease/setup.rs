@@ -1,4 +1,6 @@
-//! What an agent knows about the set-up of its member, and whether it must restart for it.
+//! Tracks whether an agent's member is set up for network leases, and whether the agent must restart to set it up. The
+//! agent's start hook loads the nftables table that enforces the leases, and creates the folder that the member's
+//! agents share.
 
 use std::collections::BTreeMap;
 
@@ -11,9 +13,9 @@ use super::{Hearing, LocalState, Node, Step, Table, situations};
 pub struct LeaseSetup {
     /// Whether the member's folder was there at the last attempt to lock it.
     pub has_folder: bool,
-    /// Whether the last pass has found a need for leases.
+    /// Whether the agent's last pass found that leases are needed.
     pub is_used: bool,
-    /// Whether this process has added the agent's hook, which has therefore never run.
+    /// Whether this process has added the agent's start hook. Such a hook has not run yet.
     pub has_new_hook: bool,
     pub had_table: bool,
     pub problem: Option<String>,
@@ -22,21 +24,23 @@ pub struct LeaseSetup {
 }
 
 impl LeaseSetup {
-    /// Whether the agent sends beats.
+    /// Whether the agent runs the lease protocol each second.
     pub fn is_active(&self) -> bool {
         self.is_used || self.has_folder
     }
 
-    /// Whether a restart would bring the table or the folder. A restart during the agents' rollout would fail it.
+    /// Whether the agent should restart, so that its hook creates the missing table or folder. A new hook waits for the
+    /// end of the agents' rollout, because a restart would fail that rollout.
     pub fn needs_restart(&self, table: Table, is_rolling_out: bool) -> bool {
         let is_gone = table == Table::Gone;
         self.had_table && is_gone
             || self.has_new_hook && (is_gone || !self.has_folder) && !is_rolling_out
     }
 
-    /// Takes in one read of the cluster. `node` is `None` without the member's lock.
+    /// Processes one read of the cluster. `node` is `None` if this agent doesn't have the member's lock.
     ///
-    /// Returns the requests that follow, and what to publish about `member`. `None` leaves that to the agent with the lock.
+    /// Returns the requests to send to Incus, and the state to publish for `member`. The state is `None` if publishing
+    /// is left to the agent with the lock.
     pub fn observe(
         &mut self,
         view: &FleetView<'_>,

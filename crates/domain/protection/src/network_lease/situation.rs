@@ -1,4 +1,5 @@
-//! Extracts from one read of the cluster what a member's holder needs to know about each unit.
+//! Extracts from one read of the cluster what a member's agent needs to hold the network lease of each unit (an app or
+//! a stack). The *hook* is a start hook that makes the member drop a workload's packets unless it has a lease.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,12 +15,12 @@ use domain_fleet::view::FleetView;
 use super::{Hearing, Node, outlook};
 use crate::{duty, failover};
 
-/// One unit, as one read shows it to one member.
+/// The lease-related state of one unit, from one member's point of view.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Situation {
     pub unit: Unit,
     pub member: String,
-    /// The number of `record`; 0 without one.
+    /// The revision number of `record`; 0 without one.
     pub epoch: u64,
     pub record: Option<HolderRecord>,
     /// Whether the member has the unit's live data, and no failover is taking it away.
@@ -32,7 +33,8 @@ pub struct Situation {
     pub guarded: Cards,
     /// The workloads on this member that lack the hook, and can get it now.
     pub unguarded: BTreeSet<String>,
-    /// The voters with which to arm. Empty while no failover is possible.
+    /// The voters to list in the holder record, which allows an automatic failover. Empty while no failover is
+    /// possible.
     pub voters: Voters,
 }
 
@@ -54,13 +56,13 @@ impl Situation {
     }
 }
 
-/// What an agent knows without Incus.
+/// The state that an agent knows without asking Incus.
 #[derive(Debug, Clone, Copy)]
 pub struct LocalState<'a> {
     pub member: &'a str,
     pub boot: BootId,
     pub hearing: &'a Hearing,
-    /// Whether the kernel has the table.
+    /// Whether the kernel has the nftables table that enforces the leases.
     pub has_table: bool,
     /// Whether the agent has given up on the table for now.
     pub has_problem: bool,
@@ -107,7 +109,7 @@ pub(super) fn workloads_on<'a>(
 ) -> Vec<(&'a str, &'a Observation, &'a Workload)> {
     let mut found = Vec::new();
     for app in unit.apps(view.fleet) {
-        // An app that has joined a stack still has the records of its time alone.
+        // Skip an app that has joined a stack. It still has records from when it was a unit of its own.
         if view.fleet.unit_of(&app) == *unit
             && let Some((app, observation)) = view.apps.get_key_value(app.as_str())
         {
@@ -127,7 +129,7 @@ fn situation(view: &FleetView<'_>, local: &LocalState<'_>, unit: Unit) -> Situat
         let (name, hooked) = (&workload.name, seen.guarded.get(&workload.name));
         guarded.extend(hooked.map(|macs| (name.clone(), macs.clone())));
         is_covered &= !local.unguardable.contains_key(name);
-        // A rollout changes the devices of the workloads that it has stopped.
+        // Don't add the hook to a stopped workload during a rollout, because the rollout changes its devices.
         let is_settled = workload.status == Status::Running
             || workload.status == Status::Stopped && !fleet.is_changing(app);
         let cards = seen.nics.get(name).map(|nics| nics.hwaddrs());
@@ -143,7 +145,7 @@ fn situation(view: &FleetView<'_>, local: &LocalState<'_>, unit: Unit) -> Situat
         };
         let (name, hooked) = (&workload.name, seen.guarded.get(&workload.name));
         guarded.extend(hooked.map(|macs| (name.clone(), macs.clone())));
-        // The container of a job gets its guard before it starts, but only once it is complete.
+        // A job's container gets its guard before it starts, but only after it is fully created.
         if matches!(run.stage, Stage::Guarding | Stage::Running)
             && hooked.is_none()
             && local.has_table

@@ -1,4 +1,5 @@
-//! The voter's part: it grants renewals until a fence tells it a higher epoch, and says how long ago it has granted.
+//! The voter's side of a network lease. Each member's agent is a voter. It grants the holder's renewals until a fence
+//! tells it a higher epoch (revision number of the holder record). It also reports how long ago it last granted.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -13,7 +14,7 @@ pub(super) struct Voter {
     /// The time of this process's last grant.
     #[serde(skip)]
     grants: BTreeMap<LeaseId, Duration>,
-    /// When this process became the voter. Its predecessor may have granted until then.
+    /// When this process became the voter. The previous agent on this member may have granted until then.
     #[serde(skip)]
     began: Duration,
 }

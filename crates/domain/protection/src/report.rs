@@ -1,6 +1,6 @@
-//! Reports the age of each copy and backup, and the problems of the protection.
+//! Builds the data protection part of the status: the age of each standby copy and backup, and any problems with them.
 //!
-//! These problems stop no reboot and no apply, so they are not part of the agent's own report.
+//! These problems don't block a reboot or an apply, so they are not part of the agent's own report.
 
 pub mod activity;
 
@@ -22,9 +22,9 @@ use super::volume_findings::VolumeFindings;
 use super::{duty, failover, readiness, restore_test};
 use crate::report::activity::{transfers, waits};
 
-/// A copy or a backup is overdue after its interval and this time, or after two intervals if that is less.
+/// A copy or a backup is overdue after its interval plus this time, or after two intervals if that is less.
 const MAX_DELAY: Duration = Duration::from_secs(6 * 60 * 60);
-/// The time that a short round may take in addition.
+/// Extra time before a copy or a backup is overdue, so that a short run can finish.
 const GRACE: Duration = Duration::from_secs(60);
 
 pub fn last_copy<'a>(fleet: &'a Fleet, unit: &Unit) -> Option<&'a Point> {
@@ -35,7 +35,8 @@ pub fn last_copy<'a>(fleet: &'a Fleet, unit: &Unit) -> Option<&'a Point> {
         .filter(|point| record.is_after_switch(point))
 }
 
-/// Returns the newest copy that survives the unit's member. After a move to the standby, the last copy doesn't.
+/// Returns the newest copy that would survive the loss of the unit's member. After a move to the standby, the last copy
+/// is on that same member and doesn't count.
 pub fn surviving_copy<'a>(fleet: &'a Fleet, unit: &Unit) -> Option<&'a Point> {
     match recorded_home(fleet, unit) {
         Some(home) => failover::newest_copy(fleet, unit, home),
@@ -43,7 +44,7 @@ pub fn surviving_copy<'a>(fleet: &'a Fleet, unit: &Unit) -> Option<&'a Point> {
     }
 }
 
-/// Like `home`, but from the records alone.
+/// Like `failover::home`, but uses only the records, not the observed workloads.
 fn recorded_home<'a>(fleet: &'a Fleet, unit: &Unit) -> Option<&'a str> {
     match unit {
         Unit::Stack(name) => fleet.stack(name)?.spec.as_ref()?.member.as_deref(),
@@ -89,7 +90,7 @@ pub fn ages<'a>(
     lines
 }
 
-/// Like [`ages`], and also says whether each failover needs a person.
+/// Like [`ages`], and also says whether each failover is automatic or manual.
 pub fn forecasts<'a>(
     view: &FleetView<'_>,
     units: impl IntoIterator<Item = &'a Unit>,
@@ -125,7 +126,7 @@ pub fn add(
         .extend(readiness::problems(view, &units, only));
     for unit in &units {
         let record = view.fleet.data_of(unit).cloned().unwrap_or_default();
-        // Copies and backups fail without the volume, and their advice would mislead.
+        // Skip these problems if a volume is lost. Copies and backups fail without it, and their advice would mislead.
         if !volume_findings.has_lost_data(unit) {
             report.problems.extend(problems(view, unit, &record));
         }
@@ -188,7 +189,8 @@ fn problems(view: &FleetView<'_>, unit: &Unit, record: &DataRecord) -> Vec<Findi
         let help = "Earlier copies are kept. Correct the cause, and the agent tries again.";
         found.extend(absent_standby(view, unit, record).or_else(|| {
             failed(Activity::Copy, help)
-                // The member's failure has ended that round, and the user has nothing to correct.
+                // Hide the failed copy if the unit fails over automatically and its volumes can't be read. The member's
+                // failure has ended that copy, and the user has nothing to correct.
                 .filter(|_| {
                     !fleet.has_auto_failover(unit) || duty::check_in_place(view, unit).is_ok()
                 })
@@ -217,7 +219,8 @@ fn problems(view: &FleetView<'_>, unit: &Unit, record: &DataRecord) -> Vec<Findi
     found
 }
 
-/// Returns the problem of a unit whose standby is offline, unless a round has failed for a later reason.
+/// Returns the problem of a unit whose standby is offline. Returns `None` if a copy has failed since the standby was
+/// due to be replaced, so that this later failure is reported.
 fn absent_standby(view: &FleetView<'_>, unit: &Unit, record: &DataRecord) -> Option<Finding> {
     let absence = standby::absence(view, unit)
         .filter(|_| view.fleet.agent().is_some() && duty::may_begin(view, unit, Activity::Copy))?;

@@ -1,4 +1,6 @@
-//! Decides whether a person may delete a rescue volume, or a retired volume before it expires.
+//! Decides whether the user may delete a rescue volume, or a retired volume before it expires. A rescue volume was live
+//! before a move, a restore or a failover. A retired volume is one that nothing needs, and that the collector deletes
+//! later.
 
 use std::collections::BTreeSet;
 
@@ -11,14 +13,14 @@ use domain_fleet::volume_copy::{DATA_OF, ORIGIN, Role, StoredVolume, VolumeCopy,
 
 use crate::{collector, disposal, lost};
 
-/// What a person asks to delete.
+/// The volumes that the user asks to delete.
 #[derive(Debug, Clone, Default)]
 pub struct Request {
-    /// The names of volumes, or the ids of rescues.
+    /// The names of volumes, or the ids of rescue points.
     pub names: Vec<String>,
-    /// Chooses among volumes with one name.
+    /// The member to choose if several members have a volume of the same name.
     pub member: Option<String>,
-    /// Whether the last holder of some data may go.
+    /// Whether to delete a volume even if it may be the last copy of some data.
     pub is_forced: bool,
 }
 
@@ -28,11 +30,11 @@ pub struct Rescue {
     pub unit: Unit,
     /// The name that the volume had while it was live.
     pub origin: String,
-    /// Why it may be the last holder of the data.
+    /// Why the volume may be the last copy of its data.
     pub risk: Option<String>,
 }
 
-/// The cluster, as far as the decision needs it.
+/// The part of the cluster's state that the decision needs.
 pub struct VolumeInventory<'a> {
     pub fleet: &'a Fleet,
     pub members: &'a [Member],
@@ -66,8 +68,8 @@ pub(crate) fn is_from_outage(fleet: &Fleet, unit: &Unit, volume: &StoredVolume) 
 }
 
 impl VolumeInventory<'_> {
-    /// Returns the volumes that outages have left on `member` and that may go, and the reason for each that must stay.
-    /// If there is none of either, returns the reason for that.
+    /// Returns the deletable rescue volumes that outages have left on `member`, and a refusal for each one that must
+    /// stay. If outages have left no volumes there, returns one refusal that explains why.
     pub fn plan_outage(&self, member: &str, is_forced: bool) -> (Vec<Rescue>, Vec<String>) {
         let (mut rescues, mut refusals) = (Vec::new(), Vec::new());
         let here = self.volumes.iter().filter(|one| one.member == member);
@@ -121,7 +123,8 @@ impl VolumeInventory<'_> {
         }
     }
 
-    /// Returns the volumes of the rescue with this id, or else the name itself.
+    /// Returns the volume names of the rescue point with the id `name`. If there is no such point, returns `name`
+    /// itself.
     fn expand(&self, name: &str) -> BTreeSet<String> {
         let points = self
             .fleet
@@ -227,7 +230,7 @@ impl VolumeInventory<'_> {
                 "volume {origin} was created again without its data"
             ));
         }
-        // The volumes of a unit are restored together.
+        // Any lost volume of the unit is a risk, because a unit's volumes are restored together.
         lost::problem(self.fleet, unit, self.volumes)
             .map(|_| "`homelabctl status` reports lost data".to_owned())
     }
@@ -245,7 +248,8 @@ impl VolumeInventory<'_> {
         }
     }
 
-    /// Whether a restore or a failover has replaced `volume`, although `live` comes from neither.
+    /// Whether `live` was created again without its data: a restore or a failover has replaced `volume`, but `live` is
+    /// not the result of either.
     fn was_recreated(&self, unit: &Unit, volume: &StoredVolume, live: &StoredVolume) -> bool {
         let record = self.fleet.data_of(unit).into_iter();
         let mut points = record.flat_map(|record| record.newest(PointKind::Rescue));

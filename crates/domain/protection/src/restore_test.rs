@@ -1,5 +1,5 @@
-//! A restore test starts a copy of a unit on the data of a backup, and runs its health checks. This module has the
-//! schedule and the result.
+//! A restore test starts an isolated copy of a unit (an app or a stack) on the data of a backup, and runs its health
+//! checks. This file schedules the tests and reports their results.
 
 mod plan;
 mod sandbox;
@@ -21,7 +21,7 @@ pub use plan::TestPlan;
 pub use sandbox::{Sandbox, TestApp};
 pub use trial::{Sighting, Trial, Verdict, judge_network_check, network_check};
 
-/// The longest time until the agent repeats a failed test.
+/// The longest time until the agent retries a failed test.
 const RETRY_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
 
 const EMPTY_ADVICE: &str = "Check that the app writes its data below the `path` of a volume. A virtual machine mounts volumes only if it runs incus-agent. If the app has no data, remove its `backup`.";
@@ -30,7 +30,7 @@ const EMPTY_ADVICE: &str = "Check that the app writes its data below the `path` 
 pub fn next(view: &FleetView<'_>, unit: &Unit) -> Option<Moment> {
     let fleet = view.fleet;
     let every = Duration::from_secs(fleet.backup(unit)?.test_every_seconds?);
-    // The first apply of a stack creates its apps one by one.
+    // Don't test a backup of a different set of apps. The first apply of a stack creates its apps one by one.
     last_backup(fleet, unit)
         .filter(|backup| backup.images.keys().eq(fleet.images_of(unit).keys()))?;
     operation::check(

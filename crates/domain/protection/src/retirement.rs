@@ -1,4 +1,6 @@
-//! Turns volumes that nothing needs any more into retired ones. Only the [collector](crate::collector) deletes those.
+//! Retires the volumes that nothing needs any more. Retiring renames a volume and gives it an expiry time. Only the
+//! [collector](crate::collector) deletes retired volumes. A retired volume's *successor* is the live volume that has
+//! its newer data.
 
 use core::time::Duration;
 
@@ -21,13 +23,13 @@ use domain_spec::value::moment::Moment;
 /// How long a retired volume stays.
 pub const LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// How long it stays if it has a snapshot from before an upgrade.
+/// How long a retired volume stays if it has a snapshot from before an upgrade.
 const LIFETIME_WITH_UPGRADE: Duration = LIFETIME.saturating_mul(14);
 
 /// The changes that retire one volume, in their order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Retire {
-    /// The live volume, and the key that it still lacks.
+    /// The live volume and the lineage key to set on it, if it doesn't have that key yet.
     pub successor: Option<(StoredVolume, Config)>,
     pub rename: Rename,
 }
@@ -36,11 +38,11 @@ pub struct Retire {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum OldVolume {
     Retire(Box<Retire>),
-    /// It stays as a rescue volume, because it has this content.
+    /// The volume stays as a rescue volume. The text names the content for which it is kept.
     Keep(&'static str),
 }
 
-/// Whether `volume` is an old volume that `moving` no longer needs, and its successor exists and answers.
+/// Whether `volume` is an old volume that `moving` no longer needs, and its successor exists on a reachable member.
 pub fn is_replaced(moving: &MoveRecord, site: &Site, volume: &StoredVolume) -> bool {
     let set = Role::Rescue.set_of(volume);
     volume.config.get(DATA_OF) == Some(&moving.copy.owner)
@@ -110,7 +112,7 @@ pub fn of_destroyed(
     } else {
         destroyed_at.0.to_string()
     };
-    // An interrupted destroy has removed the keys of the live volume already.
+    // Reuse an earlier retirement record, because an interrupted destroy has already removed the live volume's keys.
     let earlier = Retirement::of(volume).map(|retirement| retirement.point.volumes);
     let point = Point {
         volumes: earlier.unwrap_or_else(|| vec![source(volume, volume)]),
@@ -145,7 +147,8 @@ pub(crate) fn live_volume<'a>(
 fn with_successor(site: &Site, unit: &Unit, volume: &StoredVolume, mut point: Point) -> Retire {
     let live = live_volume(&site.fleet, &site.volumes, volume);
     point.volumes = vec![source(volume, live.unwrap_or(volume))];
-    // No volume has the default lineage. So the collector keeps a volume that has no successor now.
+    // Without a live volume, record the default lineage. No volume matches it, so the collector keeps the retired
+    // volume.
     let lineage = live.map(Lineage::of).unwrap_or_default();
     let unmarked = live.filter(|live| !live.config.contains_key(LINEAGE));
     let keys = [(LINEAGE.to_owned(), lineage.id.clone())];
@@ -175,8 +178,8 @@ fn new_point(id: &str, at: Moment, expires: Moment) -> Point {
     }
 }
 
-/// Returns the id for the volumes of one set that are retired at `now`. A late refresh can create a set again, and its
-/// second retirement gets another id.
+/// Returns the id for the volumes of one set that are retired at `now`. A delayed copy request can recreate a retired
+/// set, and its second retirement gets another id.
 fn new_id(volume: &StoredVolume, now: Moment) -> String {
     let (prefix, _) = volume.name.rsplit_once('.').unwrap_or_default();
     format!("{}{:03}", now.0, stable_hash(prefix) % 1000)

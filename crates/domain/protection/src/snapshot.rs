@@ -1,4 +1,5 @@
-//! Decides how a snapshot of all volumes of a unit is taken.
+//! Decides how to take a consistent snapshot of all volumes of a unit (an app or a stack). Unless one atomic snapshot
+//! covers the data, the workloads are frozen (paused) meanwhile.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -16,12 +17,12 @@ use domain_spec::app::key;
 use domain_spec::value::moment::Moment;
 use domain_workloads::rollout::removal::may_be_workload;
 
-/// How often the holder of a freeze shows that it is alive.
+/// The heartbeat interval of the process that has frozen the workloads.
 pub const FREEZE_HEARTBEAT: Duration = Duration::from_secs(5);
 /// After this time without a heartbeat, another process thaws the workloads.
 pub const FREEZE_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Returns the point that a new snapshot of `volumes` gives. `at` must be unique.
+/// Returns the restore point for a new snapshot of `volumes`. `at` must be unique.
 pub fn new_point(
     site: &Site,
     unit: &Unit,
@@ -29,7 +30,7 @@ pub fn new_point(
     volumes: &[StoredVolume],
     mut at: Moment,
 ) -> Point {
-    // A clock that was set back can repeat the time of an earlier point or set.
+    // Skip ids that are in use. A clock that was set back can repeat the time of an earlier point or set.
     let points = site
         .fleet
         .data_of(unit)
@@ -63,7 +64,7 @@ fn with_volumes(site: &Site) -> impl Iterator<Item = &(String, Observation)> {
     })
 }
 
-/// Whether the snapshots show one moment only if nothing writes.
+/// Whether the workloads must be frozen to get a consistent snapshot of `volumes`.
 pub fn needs_freeze(site: &Site, volumes: &[StoredVolume]) -> bool {
     let is_atomic = |volume: &StoredVolume| {
         site.facts
@@ -74,7 +75,7 @@ pub fn needs_freeze(site: &Site, volumes: &[StoredVolume]) -> bool {
     volumes.len() > 1 || !volumes.iter().all(is_atomic)
 }
 
-/// Whether a freeze would fail, because one of the unit's workloads is among those that are `switching` on or off.
+/// Whether a freeze would fail, because one of the unit's workloads is in `switching`: it is starting or stopping.
 pub fn must_wait(site: &Site, volumes: &[StoredVolume], switching: &[String]) -> bool {
     let mut workloads = with_volumes(site).flat_map(|(_, observation)| &observation.workloads);
     needs_freeze(site, volumes)
@@ -93,9 +94,10 @@ pub fn writers(site: &Site) -> Workloads {
     with_volumes(site).chain(&site.jobs).map(running).collect()
 }
 
-/// Whether the instance with this name may mount a volume of the unit. It may be younger than `site`.
+/// Whether the instance with this name may mount a volume of the unit. The instance may have been created after `site`
+/// was read.
 ///
-/// What a failover has left on a silent member doesn't count. `listed` shows such an instance without its config.
+/// An instance that a failover has left on an unreachable member doesn't count. `listed` shows it without its config.
 pub fn may_write(site: &Site, unit: &Unit, listed: &[ListedInstance], instance: &str) -> bool {
     let is_left_behind = |one: &ListedInstance| {
         one.name == instance && one.config.is_none() && one.member != Some(site.home(unit))
@@ -112,9 +114,9 @@ pub fn may_write(site: &Site, unit: &Unit, listed: &[ListedInstance], instance: 
         && !listed.iter().any(is_left_behind)
 }
 
-/// Returns why the snapshots may be torn: a workload has started or was thawed while they were taken.
+/// Fails if the snapshots may be inconsistent, because a workload has started or was thawed while they were taken.
 ///
-/// `site` is from before the freeze of the workloads `frozen`, and `instances` are from after the snapshots.
+/// `site` was read before the workloads in `frozen` were frozen, and `instances` were read after the snapshots.
 pub fn check_frozen(
     site: &Site,
     frozen: &[String],
@@ -148,7 +150,7 @@ pub fn check_frozen(
     }
 }
 
-/// Returns why a pool on `member` has no room for a snapshot, or for `copies` full copies of the data.
+/// Fails if a pool on `member` has no room for a snapshot, or for `copies` full copies of the data.
 pub fn check_space(space: &PoolSpace, member: &str, copies: u64) -> Result<(), String> {
     let needed = space
         .data

@@ -1,4 +1,6 @@
-//! Chooses the standby of a unit, and checks that its volumes can be copied.
+//! Chooses the standby of a unit (an app or a stack), and checks that its volumes can be copied. The standby is the
+//! member that gets scheduled copies of the unit's data, so that the unit can fail over to it. A *round* refreshes
+//! those copies once.
 
 use core::time::Duration;
 
@@ -17,14 +19,15 @@ use domain_spec::value::moment::Moment;
 use crate::failover;
 
 /// A unit gets another standby this long after the history has recorded the failure of the old one. That record comes
-/// about 50 seconds after a power cut. The time of the last heartbeat would also count a power cut of the whole site.
+/// about 50 seconds after a power cut. Counting from the last heartbeat instead would include the time during which the
+/// whole site was without power.
 const PATIENCE: Duration = Duration::from_secs(90);
 
 /// Where the next round sends its copies.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Target {
     Member(String),
-    /// The standby stays away. The first of these members that has room replaces it.
+    /// The standby has been offline for too long. The first of these members that has room replaces it.
     Replacement(Vec<String>),
 }
 
@@ -38,15 +41,15 @@ pub struct Absence {
 /// What the agent does about an [`Absence`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Remedy {
-    /// It chooses another standby at this time; `None` until the history has the member's failure.
+    /// The agent chooses another standby at this time. `None` until the history has recorded the member's failure.
     Replace(Option<Moment>),
-    /// It waits, because the unit names its standby.
+    /// The agent waits, because the unit's configuration names the standby.
     AwaitNamed,
-    /// It waits, because no other member could run the unit.
+    /// The agent waits, because no other member could run the unit.
     AwaitOnly,
-    /// It waits until the unit's own member is online.
+    /// The agent waits until the unit's own member is online.
     AwaitHome,
-    /// It waits until the rolling reboot has ended.
+    /// The agent waits until the rolling reboot has ended.
     AwaitReboot,
 }
 
@@ -94,7 +97,8 @@ pub fn absence(view: &FleetView<'_>, unit: &Unit) -> Option<Absence> {
     choice.absence()
 }
 
-/// All that the choice of a standby depends on. The agent's pass and its round decide alike.
+/// All inputs to the choice of a standby. The agent's scheduling pass and the round of copies both use it, so that they
+/// agree.
 struct Choice<'a> {
     fleet: &'a Fleet,
     members: &'a [Member],
@@ -161,7 +165,8 @@ impl Choice<'_> {
         };
         let record = self.fleet.data_of(self.unit);
         let last = record.and_then(|record| Some(&record.standby.as_ref()?.copy));
-        // Nothing can fail over to an evacuated member, and its user is about to switch it off.
+        // Replace an evacuated standby if possible. Nothing can fail over to it, and the user is about to switch it
+        // off.
         let is_kept = |one: &&Member| {
             self.is_suitable(one)
                 && (one.status != MemberStatus::Evacuated || self.candidates().is_empty())
@@ -212,9 +217,9 @@ impl Choice<'_> {
     }
 }
 
-/// Returns why `volumes` can't be copied.
+/// Fails if `volumes` can't be copied.
 pub fn check_volumes(site: &Site, unit: &Unit, volumes: &[StoredVolume]) -> Result<(), String> {
-    // Copies without a lost volume would displace the last one with its data.
+    // Refuse if a volume is lost, because new copies would replace the last copy that has its data.
     site.check_complete(unit)?;
     let home = site.home(unit);
     let is_twice = |one: &&StoredVolume| {

@@ -1,4 +1,4 @@
-//! Finds the volumes that a rename or a destroy has left behind.
+//! Finds the orphaned volumes that a rename or a destroy of an app or a stack has left behind.
 
 use domain_fleet::data::point::{Point, PointKind};
 use domain_fleet::observation::place;
@@ -15,7 +15,7 @@ pub fn is_unused(fleet: &Fleet, volume: &StoredVolume) -> bool {
     let Some(name) = value(key::VOLUME).filter(|_| volume.users.is_empty()) else {
         return false;
     };
-    // A declaration that this release can't read may have the volume.
+    // An unreadable spec counts as declaring the volume, because this release can't tell whether it does.
     match (value(key::APP), value(stack::KEY)) {
         (Some(app), _) => {
             let place = place(&volume.config);
@@ -57,7 +57,7 @@ pub(crate) fn point(site: &Site, old: &str) -> Option<Point> {
             all.filter(|one| is_unused(&site.fleet, one) && place(&one.config) == Place::FIRST),
         )
     };
-    // Its name also selects a volume that the user has made. Our own copies may be incomplete.
+    // `old` may also be the name of a volume that the user has made. Exclude our own copies, which may be incomplete.
     let is_free = |one: &&StoredVolume| one.users.is_empty() && !one.name.starts_with("homelab.");
     let named = Vec::from_iter(
         site.volumes

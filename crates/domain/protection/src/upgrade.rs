@@ -1,4 +1,5 @@
-//! Decides when an upgrade gets a snapshot, which of them stay, and which image a restore has ruled out.
+//! Decides when an apply takes a snapshot before it upgrades an app, and which of those snapshots are kept. Also
+//! refuses an image that a restore has rolled back.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +16,8 @@ pub fn units(spec: &AppSpec, fleet: &Fleet) -> BTreeSet<Unit> {
     [fleet.unit_of(&spec.name), Unit::of(spec)].into()
 }
 
-/// Whether a volume of `unit` has this snapshot from an upgrade in its earlier unit. It stays until `unit` has replaced it.
+/// Whether a volume of `unit` must keep this pre-upgrade snapshot from the unit that it belonged to before. The
+/// snapshot stays until `unit` has enough newer ones.
 pub fn is_inherited(fleet: &Fleet, unit: &Unit, snapshot: &str) -> bool {
     let mut all = fleet
         .data
@@ -63,7 +65,8 @@ pub fn before_publish(spec: &AppSpec, before: &AppRecord, fleet: &Fleet) -> Opti
         .then_some(SnapshotReason::Default)
 }
 
-/// Returns the warning for another image of an app with several replicas, because [`before_publish`] leaves those out.
+/// Returns a warning if an app with several replicas gets a new image, because [`before_publish`] takes no snapshot of
+/// such an app.
 pub fn without_snapshot(spec: &AppSpec, before: &AppSpec) -> Option<Issue> {
     let is_unprotected = spec.r#type == AppType::GenericExclusive
         && spec.stack.is_none()
@@ -118,7 +121,7 @@ pub fn failure(unit: &Unit, reason: SnapshotReason, cause: &str, facts: &Facts) 
     text
 }
 
-/// Refuses the image that a restore has left.
+/// Refuses the image that a restore has rolled the app back from.
 pub fn check_image(spec: &AppSpec, fleet: &Fleet) -> Option<Issue> {
     let refused = fleet
         .data_of(&Unit::of(spec))?

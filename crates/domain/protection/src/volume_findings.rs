@@ -1,4 +1,5 @@
-//! What the list of volumes adds to the status: lost data, rescue volumes, and volumes that no app uses.
+//! Derives status findings from the list of volumes: lost data, rescue volumes, and volumes that no app uses. A rescue
+//! volume was live before a move, a restore or a failover.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,7 +29,7 @@ pub struct VolumeFindings {
 struct OutageRescue {
     unit: Unit,
     volume: StoredVolume,
-    /// The problem that reports the volume if the outage has left no other.
+    /// The problem to report if this is the only rescue volume that the outage has left.
     problem: Finding,
     pauses_retention: bool,
 }
@@ -161,7 +162,8 @@ impl VolumeFindings {
     }
 }
 
-/// Returns one problem for all volumes. Its object stays the same while their number grows, so it is notified once.
+/// Returns one problem for all rescue volumes of an outage. Its object stays the same as more volumes appear, so the
+/// user is notified only once.
 fn outage_problem(member: &str, all: &[OutageRescue], only: Option<&Unit>) -> Option<Finding> {
     let is_wanted = |one: &&OutageRescue| only.is_none_or(|only| *only == one.unit);
     let rescues = Vec::from_iter(all.iter().filter(is_wanted));

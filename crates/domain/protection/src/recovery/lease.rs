@@ -1,4 +1,5 @@
-//! A dead sanlock lease as evidence that a member is off.
+//! Uses an expired sanlock lease as evidence that a member is off. That evidence *fences* the member, which lets its
+//! apps restart elsewhere.
 //!
 //! On an `lvmcluster` pool, each member renews a lease on the shared disk. If it can't, its watchdog resets it before
 //! the others see the lease as dead. A member that has only lost its LAN keeps a live lease.
@@ -17,7 +18,7 @@ pub const DRIVER: &str = "lvmcluster";
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Suspect {
     pub member: String,
-    /// The member's last heartbeat.
+    /// The member's last heartbeat, which identifies the outage.
     pub outage: String,
     pub leases: LeaseRecord,
 }

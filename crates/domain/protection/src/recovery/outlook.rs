@@ -153,7 +153,8 @@ impl Outlook {
                     workload,
                 ),
             };
-            // Count the workload on its next member, as the placement of the next replica will.
+            // Count the workload on its new member, so that the next replica is placed as it would be in a real
+            // failure.
             if let Fate::Restarts(to) | Fate::RestartsWhenFenced(to) = &fate {
                 let moved = &mut after.workloads[index];
                 (moved.member, moved.status) = (Some(to.clone()), Status::Running);
@@ -196,7 +197,7 @@ fn fate(view: &FleetView<'_>, inputs: &Inputs<'_>, workload: &Workload) -> Fate 
         None => (Kind::Repair, Target::App(&spec.name)),
     };
     let blocker = operation::blocker(view.fleet, kind, &[target], view.now);
-    // A confirmation still counts when the obstacle has gone, so the person must learn of the loss now.
+    // Report the data loss of a later failover now. A `fence-confirm` given now still counts once the obstacle is gone.
     let later = copy
         .as_ref()
         .and(failover::newest_copy(view.fleet, &unit, home));

@@ -1,5 +1,5 @@
-//! Tells the user which copies and backups run, and what the agent's due work waits for. Rollouts, moves, reboots and
-//! holds have findings of their own.
+//! Tells the user which copies and backups are running, and which are due but wait for another operation. Rollouts,
+//! moves, reboots and holds are reported elsewhere.
 
 use domain_fleet::data::Activity;
 use domain_fleet::operation::{State, Target, running};
@@ -12,7 +12,8 @@ use crate::{duty, failover};
 
 /// Returns a sentence without a full stop for the running copy and the running backup of `unit`.
 pub fn transfers(view: &FleetView<'_>, unit: &Unit) -> Vec<String> {
-    // The record of an interrupted transfer stays until the agent can repeat it.
+    // Report nothing while the agent can't work. An interrupted transfer stays recorded as running until the agent can
+    // retry it.
     if view.fleet.agent().is_none()
         || view.fleet.shutdown.is_some()
         || duty::check_in_place(view, unit).is_err()

@@ -1,4 +1,5 @@
-//! The dry run of a restore test.
+//! Plans and validates a restore test, without changing anything. The test starts an isolated copy of an app or a stack
+//! on restored data, and runs its health checks.
 
 use domain_fleet::data::point::PointKind;
 use domain_fleet::moves::restore::Restore;
@@ -18,7 +19,7 @@ use crate::report::last_backup;
 #[derive(Debug, Clone)]
 pub struct TestPlan {
     pub unit: Unit,
-    /// The temporary volumes. Its id is that of the test's scratch space, and its member `to` runs the test.
+    /// The temporary volumes. `copy.id` is the id of the test's scratch space, and the member `copy.to` runs the test.
     pub copy: VolumeCopy,
     pub restore: Restore,
     /// Whether the status shows the result, because the point is the unit's newest backup.
@@ -26,7 +27,7 @@ pub struct TestPlan {
 }
 
 impl TestPlan {
-    /// Returns the plan, or all reasons against it. `id` must be unique.
+    /// Returns the plan, or all validation errors. `id` must be unique.
     pub fn new(request: &RestoreRequest, site: &Site, id: Moment) -> Result<Self, Vec<String>> {
         let unit = &request.unit;
         let mut reasons = Self::obstacles(site, unit);
@@ -51,7 +52,7 @@ impl TestPlan {
         };
         let is_newest =
             last_backup(&site.fleet, unit).is_none_or(|last| last.id == request.point.id);
-        // Before version 0.17, restic lists no sizes.
+        // Fall back to the recorded size, because restic lists no sizes before version 0.17.
         if let Some(last) =
             last_backup(&site.fleet, unit).filter(|_| is_newest && request.options.from.is_none())
         {
@@ -89,7 +90,7 @@ impl TestPlan {
         reasons
     }
 
-    /// Says what it shows that the copy has become healthy. That is an error if the backup has no data.
+    /// Returns the result of a test whose apps have become healthy. The test still fails if the backup has no data.
     pub fn verdict(&self) -> Result<String, String> {
         let (unit, point) = (&self.unit, &self.restore.point);
         if point.is_empty() {

@@ -1,7 +1,8 @@
-//! Renders the workloads of a restore test, so that they change and reach nothing outside of it.
+//! Renders the workloads of a restore test, which runs copies of apps on the data of a backup. The copies must not
+//! change or reach anything outside the test.
 //!
-//! A copy has the app's secrets, and would send its mails and run its jobs a second time. So it gets a bridge without an
-//! uplink, read-only mounts, no device of the host and no service.
+//! A copy has the app's secrets, and would send its mails and run its jobs a second time. So it gets a bridge without
+//! an uplink, read-only mounts, no host devices and no service.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -41,7 +42,8 @@ const HOST_INTERFACES: [&str; 6] = [
     "/var/run",
     "/var/lib/incus",
 ];
-/// The config keys that would give a copy a device or a network of the host, or a life of its own.
+/// The prefixes of config keys that would give a copy a device or a network of the host, or let it act on its own, such
+/// as by autostart or scheduled snapshots.
 const DROPPED_KEYS: [&str; 6] = [
     "boot.",
     "nvidia.",
@@ -82,7 +84,8 @@ pub struct TestApp {
 }
 
 impl Sandbox<'_> {
-    /// RFC 2544 reserves this range for tests. With `auto`, Incus would probe the LAN for a free one.
+    /// Returns an address on the test's bridge, in a range that RFC 2544 reserves for tests. With `auto`, Incus would
+    /// probe the LAN for a free subnet.
     fn address(&self, host: u8) -> Ipv4Addr {
         Ipv4Addr::new(
             198,
@@ -115,10 +118,11 @@ impl Sandbox<'_> {
             ("security.acls", &self.bridge()),
             ("ipv4.nat", "false"),
             ("ipv4.routing", "false"),
-            // With `br_netfilter`, the rule of Incus against routing would also reject the packets between the copies.
+            // With `br_netfilter`, the firewall rule that Incus adds to block routing would also reject packets between
+            // the copies.
             ("ipv4.firewall", "false"),
             ("ipv6.address", "none"),
-            // dnsmasq would pass queries on to the LAN.
+            // Without this, dnsmasq would forward queries to the LAN.
             ("raw.dnsmasq", "no-resolv"),
         ])
     }
@@ -279,7 +283,7 @@ impl Sandbox<'_> {
             return true;
         }
         device.insert("readonly".to_owned(), "true".to_owned());
-        // Incus can't make the mounts below a folder read-only.
+        // Drop `recursive`, because Incus can't make the mounts below a folder read-only.
         device.remove("recursive");
         let is_interface = HOST_INTERFACES.iter().any(|top| is_within(&source, top))
             || source.ends_with(".sock")
@@ -288,7 +292,7 @@ impl Sandbox<'_> {
     }
 }
 
-/// Returns the spec with the settings of its profiles instead of the profiles, and with disks as its only devices.
+/// Returns the spec with the settings of its profiles inlined, and with disks as its only devices.
 fn isolated(live: &AppSpec, facts: &Facts) -> AppSpec {
     let mut spec = AppSpec {
         replicas: Replicas::Count(1),
@@ -300,7 +304,7 @@ fn isolated(live: &AppSpec, facts: &Facts) -> AppSpec {
         live_migration: false,
         ..live.clone()
     };
-    // A share is no device, so `confine_disk` never sees it.
+    // Make NAS shares read-only here. A share is not an Incus device, so `confine_disk` never sees it.
     for mount in spec.mounts.values_mut() {
         mount.read_only |= mount.source.share().is_some();
     }

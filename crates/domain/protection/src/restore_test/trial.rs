@@ -1,11 +1,12 @@
-//! Judges the health of one app in a restore test. All times count from the app's first start.
+//! Judges the health of one app in a restore test, which runs a copy of the app on the data of a backup. All times
+//! count from the app's first start.
 
 use core::time::Duration;
 use std::net::Ipv4Addr;
 
 use domain_spec::app::{CHECK_TIMEOUT, Check, Health};
 
-/// A program needs a moment to find that its data is damaged, whatever `min_healthy_time` says.
+/// The lower bound for `min_healthy_time`, because a program needs a moment to notice that its data is damaged.
 const MIN_HEALTHY_TIME: Duration = Duration::from_secs(5);
 const RESTART_PAUSE: Duration = Duration::from_secs(5);
 
@@ -21,7 +22,7 @@ pub enum Verdict {
     /// The test passes once all its apps have this verdict at the same time.
     Passed,
     Waiting,
-    /// The app may have exited because another one was not ready.
+    /// Start the app again. It may have exited because another app was not ready.
     Restart,
     Failed,
 }
@@ -69,7 +70,8 @@ impl Trial {
     }
 }
 
-/// Returns the command of BusyBox that runs an HTTP or a TCP check. Only a container on the test's bridge reaches a copy.
+/// Returns the BusyBox command that runs an HTTP or a TCP check. It must run in a container on the test's bridge,
+/// because nothing else can reach the tested app.
 pub fn network_check(check: &Check, address: Ipv4Addr) -> Option<Vec<String>> {
     let (port, limit) = (check.port()?, CHECK_TIMEOUT.as_secs().to_string());
     let words: &[&str] = match check {

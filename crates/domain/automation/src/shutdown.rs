@@ -72,14 +72,14 @@ impl Plan {
             }
         }
         let running = operation::in_progress(view.fleet, view.now).into_iter();
-        let rollout_record = running.filter(|one| !one.is_hold()).filter(|one| {
+        let interrupted = running.filter(|one| !one.is_hold()).filter(|one| {
             !matches!(
                 one.state,
                 State::Shutdown | State::Stopped | State::Unreadable
             )
         });
         plan.notices.extend(BTreeSet::from_iter(
-            rollout_record.map(|one| format!("The shutdown interrupts {one}.")),
+            interrupted.map(|one| format!("The shutdown interrupts {one}.")),
         ));
         plan
     }

@@ -60,7 +60,7 @@ pub(crate) async fn after_update(
     state: &Value,
     prior: &Value,
 ) -> Option<Diagnostic> {
-    member_work(state, prior).filter(|rollout_record| *rollout_record == MemberWork::Evacuation)?;
+    member_work(state, prior).filter(|work| *work == MemberWork::Evacuation)?;
     let member = prior.attr("name").as_str()?;
     let snapshot = Box::pin(snapshot::read_basic(cluster)).await.ok()?;
     let down = left_by_evacuation(&snapshot.view(&cluster.project), member)?;

@@ -160,11 +160,11 @@ impl Agent {
         for (rule, other) in
             operation::conflicts(view.fleet, Kind::Repair, &[Target::App(app)], view.now)
         {
-            let rollout_record = format!("{other} r{}", record.revision());
+            let work = format!("{other} r{}", record.revision());
             match rule {
                 // The agent still records who stops the workloads of an app on hold.
                 Rule::Wait if other.is_hold() => is_held = true,
-                Rule::TakeOver if self.has_ended(view, &rollout_record, other.run.as_deref()) => {}
+                Rule::TakeOver if self.has_ended(view, &work, other.run.as_deref()) => {}
                 _ => return None,
             }
         }

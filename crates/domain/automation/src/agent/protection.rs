@@ -197,11 +197,11 @@ impl Agent {
                 }
             }
         }
-        [(TaskKey::RestoreTest, test), (TaskKey::Sweep, sweep)].map(|(key, rollout_record)| {
+        [(TaskKey::RestoreTest, test), (TaskKey::Sweep, sweep)].map(|(key, due)| {
             (
                 key,
                 String::new(),
-                rollout_record.map(|(unit, duty)| Task::Protect { unit, duty }),
+                due.map(|(unit, duty)| Task::Protect { unit, duty }),
             )
         })
     }

@@ -85,13 +85,13 @@ impl Agent {
     pub(super) fn has_ended(
         &mut self,
         view: &FleetView<'_>,
-        rollout_record: &str,
+        work: &str,
         run: Option<&str>,
     ) -> bool {
         run.is_none_or(|run| {
             let counter = view.fleet.runs.get(run).map(|run| run.counter);
             self.evidence.has_lasted(
-                format!("{rollout_record} by {run} is at {counter:?}"),
+                format!("{work} by {run} is at {counter:?}"),
                 HEARTBEAT_TIMEOUT,
             )
         })

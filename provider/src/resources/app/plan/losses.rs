@@ -53,11 +53,11 @@ pub(super) fn warnings(seen: &Private, change: Change<'_>) -> Vec<Diagnostic> {
         disks.push("To keep it, set `root_disk = { keep = true }`.".to_owned());
     }
     let disks = warn("erase the root disk", &disks);
-    let rollout_record = warn("interrupt running work", &seen.running_work).filter(|_| {
+    let interruption = warn("interrupt running work", &seen.running_work).filter(|_| {
         seen.observation
             .workloads
             .iter()
             .any(|one| is_deleted(&one))
     });
-    disks.into_iter().chain(rollout_record).collect()
+    disks.into_iter().chain(interruption).collect()
 }

@@ -112,6 +112,11 @@ impl Error {
         matches!(self, Self::Refused { message, .. } if message.contains("Instance is running"))
     }
 
+    /// Whether Incus could not read the state of a container, because its PID 1 has just exited.
+    pub fn has_invalid_pid(&self) -> bool {
+        matches!(self, Self::Refused { message, .. } if message.contains("Invalid PID"))
+    }
+
     /// Whether Incus has refused a command because the instance is frozen.
     pub fn is_instance_frozen(&self) -> bool {
         matches!(self, Self::Refused { message, .. } if message.contains("Instance is frozen"))

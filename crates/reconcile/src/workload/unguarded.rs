@@ -40,7 +40,7 @@ pub(super) async fn terminate(
         client, project, ..
     } = fence.cluster();
     let state = async || match client.send(instance::state(project, name)).await {
-        Err(error) if error.is_not_found() => Ok(None),
+        Err(error) if error.is_not_found() || error.has_invalid_pid() => Ok(None),
         state => state.map(|state| Some(state).filter(|state| state.status != "Stopped")),
     };
     let Some(before) = state().await? else {

@@ -27,6 +27,10 @@ impl Inputs<'_> {
                 format!("; the last check said: {why}")
             }
             Some(Probe::Healthy) => "; it is healthy at the moment".to_owned(),
+            // Incus also says so while the monitor of a virtual machine answers slowly.
+            None if candidate.status == domain_fleet::observation::Status::Failed => {
+                "; Incus lists it with the status Error".to_owned()
+            }
             None => String::new(),
         };
         Trial::Failed(format!(

@@ -3,6 +3,7 @@
 mod aborts;
 pub(crate) mod database;
 mod hardware;
+mod space;
 mod spreading;
 mod stack;
 mod stories;
@@ -30,6 +31,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 60,
         tier: Tier::Scenarios,
         run: hardware::run,
+    },
+    Scenario {
+        name: "an_app_moves_back_and_forth_on_pools_with_room_for_two_copies",
+        proves: "Each move works, or names the retired volumes to delete. `snapshots` lists them with their expiry, and \
+                 `restore` brings one back. The destroy of the fleet leaves none.",
+        group: "moves",
+        needs: &[Need::Images],
+        seconds: 120,
+        tier: Tier::Scenarios,
+        run: space::run,
     },
     Scenario {
         name: "the_agent_spreads_two_replicas",

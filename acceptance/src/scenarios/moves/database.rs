@@ -159,8 +159,15 @@ resource "homelab_app" "db" {{
         Ok((member, longest))
     }
 
-    /// Returns the names of the custom volumes in the app's pool, each with its member.
+    /// Like [`all_volumes`](Self::all_volumes), without the retired ones.
     pub(crate) fn volumes(&self) -> Result<Vec<String>> {
+        let mut all = self.all_volumes()?;
+        all.retain(|name| !name.starts_with("homelab.retired."));
+        Ok(all)
+    }
+
+    /// Returns the names of the custom volumes in the app's pool, each with its member.
+    pub(crate) fn all_volumes(&self) -> Result<Vec<String>> {
         let all = self.site.observer.list(&format!(
             "/1.0/storage-pools/{}/volumes/custom?recursion=1",
             self.pool

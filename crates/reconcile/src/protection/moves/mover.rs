@@ -82,7 +82,7 @@ impl<'a> Mover<'a> {
                 Err(error) => {
                     // Stop here if another process has taken over the move.
                     self.fence().check_now().await?;
-                    outcome_of(&error)
+                    self.with_advice_on_space(outcome_of(&error)).await
                 }
             };
             let phase = self.record.phase;
@@ -109,6 +109,17 @@ impl<'a> Mover<'a> {
             }
             return self.result();
         }
+    }
+
+    /// Incus doesn't know the size of each volume, so a pool can fill up although the plan has found room.
+    async fn with_advice_on_space(&self, mut outcome: Outcome) -> Outcome {
+        if let Outcome::Failed(text) | Outcome::Blocked(text) = &mut outcome
+            && text.to_lowercase().contains("no space left")
+        {
+            let (cluster, member) = (&self.context.cluster, &self.record.copy.to);
+            *text = crate::protection::collector::with_advice(cluster, member, text).await;
+        }
+        outcome
     }
 
     fn activity(&self) -> String {

@@ -17,9 +17,14 @@ async fn an_idle_agent_reads_three_lists_per_tick_and_only_one_writes() {
     for agent in site.instances_of("agent") {
         let own = requests.iter().filter(|(who, _)| *who == agent.name);
         let (reads, writes): (Vec<_>, Vec<_>) = own.partition(|(_, line)| line.starts_with("GET"));
+        // The acting agent also looks for retired volumes, every five minutes.
         assert_eq!(
             (reads.len(), writes.len()),
-            (60, if agent == acting { 20 } else { 0 }),
+            if agent == acting {
+                (60 + 15, 20)
+            } else {
+                (60, 0)
+            },
             "{agent:?}"
         );
     }

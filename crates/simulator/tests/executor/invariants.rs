@@ -227,7 +227,7 @@ impl Judge {
             self.acts += 1;
             self.steps.append(&mut self.repeated);
             self.a_replica_gets_no_second_volume(line, body)?;
-            return self.a_volume_is_deleted_only_on_request(who, line);
+            return self.a_volume_is_deleted_only_on_request(who, line, body);
         }
         let Some(act) = WorkloadChange::of(line, body, &self.seen) else {
             return Ok(());

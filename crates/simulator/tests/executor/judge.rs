@@ -298,13 +298,19 @@ async fn faults_of_volumes_and_stacks_are_found() {
     let [bad, good] =
         ["m2", "m1"].map(|at| history.ask(&format!("POST {volumes}?target={at}"), &body));
     found(bad, "a_replica_gets_no_second_volume", good);
-    let delete = format!("DELETE {volumes}/web-0-data");
-    let bad = history.ask(&delete, &Value::Null);
+    let [bad, good] = ["web-0-data", "homelab.retired.1.0"]
+        .map(|name| history.ask(&format!("DELETE {volumes}/{name}"), &Value::Null));
+    found(bad, "a_volume_is_deleted_only_on_request", good);
+    let (rename, body) = (
+        format!("POST {volumes}/web-0-data"),
+        json!({ "name": "homelab.retired.1.0" }),
+    );
+    let bad = history.ask(&rename, &body);
     history.0.may_delete_volumes.insert('A');
     found(
         bad,
         "a_volume_is_deleted_only_on_request",
-        history.ask(&delete, &Value::Null),
+        history.ask(&rename, &body),
     );
 
     let mut history = History::with_volume("stack.feeds.files");

@@ -184,7 +184,7 @@ async fn an_abort_keeps_the_new_data_as_a_rescue_volume() {
 
 fn expect_rescue_on_m2(site: &Site) {
     let mut others = site.control.stored_volumes();
-    others.retain(|one| one.name != "db-data");
+    others.retain(|one| one.name != "db-data" && !one.name.starts_with("homelab.retired."));
     let [rescue] = &others[..] else {
         panic!("{:?}", volumes(site));
     };

@@ -39,7 +39,8 @@ async fn abort_until(site: &Site, phase: Phase) {
 async fn restore_the_only_point(site: &Site) {
     let (person, unit, options) = (site.person(), db(), RestoreOptions::default());
     let catalog = catalog::read(&site.cluster, &unit, None).await;
-    let points = catalog.expect("the points").local;
+    let mut points = catalog.expect("the points").local;
+    points.retain(|point| !point.is_retired);
     let [copy] = &points[..] else {
         panic!("not one point: {points:?}");
     };

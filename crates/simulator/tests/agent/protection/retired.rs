@@ -83,21 +83,33 @@ impl Site {
     }
 }
 
+async fn expect_expiry_after_a_day(declared: AppSpec) {
+    let site = after_move(&[declared]).await;
+    let_pass(23 * HOUR).await;
+    assert_eq!(site.retired(), ["m1", "m3"]);
+    assert_eq!(site.full_report().await.problems, []);
+    let_pass(HOUR).await;
+    assert_eq!(
+        (site.retired(), site.records()),
+        (vec![], vec![1, 2]),
+        "{:#?}",
+        site.points(&db(), PointKind::Rescue).await
+    );
+    assert_eq!(site.full_report().await.problems, []);
+}
+
 #[tokio::test(start_paused = true)]
 async fn the_old_volume_and_the_copy_of_a_move_stay_for_a_day() {
+    expect_expiry_after_a_day(unprotected("v1")).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_old_root_disk_of_a_move_stays_for_a_day() {
     let machine = AppSpec {
         root_disk: Some(RootDisk::default()),
         ..unprotected("v1")
     };
-    for declared in [unprotected("v1"), machine] {
-        let site = after_move(&[declared]).await;
-        let_pass(23 * HOUR).await;
-        assert_eq!(site.retired(), ["m1", "m3"]);
-        assert_eq!(site.full_report().await.problems, []);
-        let_pass(HOUR).await;
-        assert_eq!((site.retired(), site.records()), (vec![], vec![1, 2]));
-        assert_eq!(site.full_report().await.problems, []);
-    }
+    expect_expiry_after_a_day(machine).await;
 }
 
 #[tokio::test(start_paused = true)]

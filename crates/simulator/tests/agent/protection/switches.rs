@@ -6,7 +6,9 @@ use domain_fleet::unit::Unit;
 use domain_spec::app::AppSpec;
 use domain_spec::app::AppType::{GenericExclusive, GenericStateless};
 use domain_spec::protection::{Protection, Standby};
+use domain_spec::value::moment::Moment;
 use reconcile::clock;
+use reconcile::protection::collector;
 use simulator::server::{Driver, Fate};
 use tokio::time::sleep;
 
@@ -103,6 +105,8 @@ fn only_a_move_to_the_standby_continues_its_copy() {
             assert_eq!(sends_everything(&site, moving).await, expected, "{to}");
             site.write(1000);
             sleep(seconds(200)).await;
+            let collecting = collector::run(&site.person(), Moment(i64::MAX)).await;
+            collecting.expect("a run of the collector");
             let copies = site.volumes_like("homelab.");
             assert!(
                 matches!(&copies[..], [(records, member)] if records.contains(&1000) && member != to),

@@ -27,10 +27,21 @@ impl Judge {
         })
     }
 
-    /// Only a destroy with `delete_volumes` may delete volumes, and only the volumes of the app `web`.
-    pub(super) fn a_volume_is_deleted_only_on_request(&self, who: char, line: &str) -> Judged {
-        let is_allowed = self.may_delete_volumes.contains(&who) && line.contains("/custom/web-");
-        let holds = is_allowed || !line.starts_with("DELETE");
+    /// Only a destroy with `delete_volumes` may retire volumes, and only those of the app `web`. Only a retired volume
+    /// may be deleted.
+    pub(super) fn a_volume_is_deleted_only_on_request(
+        &self,
+        who: char,
+        line: &str,
+        body: &Value,
+    ) -> Judged {
+        let is_retirement =
+            (body["name"].as_str()).is_some_and(|name| name.starts_with("homelab.retired."));
+        let holds = if is_retirement {
+            self.may_delete_volumes.contains(&who) && line.contains("/custom/web-")
+        } else {
+            !line.starts_with("DELETE") || line.contains("/custom/homelab.retired.")
+        };
         check(holds, "a_volume_is_deleted_only_on_request", || {
             format!("{who} sends {line}")
         })

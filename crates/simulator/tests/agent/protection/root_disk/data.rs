@@ -1,8 +1,10 @@
 //! Tests of moves, failovers, backups and destroys of a kept root disk.
 
 use domain_spec::app::AppSpec;
+use domain_spec::value::moment::Moment;
 use domain_workloads::power::Action;
 use reconcile::app::power;
+use reconcile::protection::collector;
 use serde_json::{Value, json};
 use simulator::server::Fate;
 use tokio::time::sleep;
@@ -41,6 +43,8 @@ fn a_move_that_is_killed_at_any_request_keeps_the_disk_and_its_identity() {
         };
         sleep(seconds(60)).await;
         move_to(&site, db(), "m2").await.expect("the next move");
+        let collecting = collector::run(&site.person(), Moment(i64::MAX)).await;
+        collecting.expect("a run of the collector");
         assert_eq!(
             (site.records(), site.root_disks().len()),
             (vec![1], 1),

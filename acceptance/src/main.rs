@@ -7,7 +7,6 @@
 use std::num::NonZeroUsize;
 use std::path::Path;
 use std::process::ExitCode;
-use std::time::{Duration, UNIX_EPOCH};
 
 use acceptance::lab::{self, Incus, Lab, Record, Tunnel};
 use acceptance::process::Missing;
@@ -88,7 +87,7 @@ fn run(words: &[&str]) -> Result<u8> {
         }
         ["scenarios", ..] => scenarios(Tier::Scenarios, &Options::parse_from(words)),
         ["smoke", ..] => scenarios(Tier::Smoke, &Options::parse_from(words)),
-        ["test", started_at] => suite::run(UNIX_EPOCH + Duration::from_secs(started_at.parse()?)),
+        ["test", started_at] => suite::run(jiff::Timestamp::from_second(started_at.parse()?)?),
         ["demo"] => demo::run().map(|()| 0),
         ["soak", "chaos"] => acceptance::chaos::run().map(|()| 0),
         ["soak", names @ ..] => soak::run(names),

@@ -5,7 +5,7 @@
 use std::path::PathBuf;
 use std::process::Command;
 use std::thread;
-use std::time::{Instant, SystemTime};
+use std::time::Instant;
 
 use anyhow::{Context, Result, anyhow};
 
@@ -46,7 +46,7 @@ const DENY: &[&str] = &[
 const SHELLCHECK: &str = "shellcheck crates/domain/spec/src/hook/*.sh";
 
 /// Runs everything, and prints the count of all tests as the last line. `started_at` is when `make test` started.
-pub fn run(started_at: SystemTime) -> Result<u8> {
+pub fn run(started_at: jiff::Timestamp) -> Result<u8> {
     interrupt::listen()?;
     let is_ci = std::env::var("CI").is_ok_and(|value| value == "true");
     let budget = is_ci.then_some(Budget { started_at });

@@ -249,7 +249,7 @@ fn find_tofu() -> Result<(PathBuf, &'static str)> {
 /// Builds the OpenTofu release that the Go module pins. This takes several minutes, once.
 fn build_tofu(built: &Path) -> Result<()> {
     if on_path("go").is_none() {
-        let missing = "tofu or micromamba on the PATH, or Go 1.26.6 or newer".to_owned();
+        let missing = "tofu or micromamba on the PATH, or Go 1.27 or newer".to_owned();
         return Err(Missing(missing).into());
     }
     let _alone = crate::lab::lock("tofu")?;

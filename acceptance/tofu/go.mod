@@ -1,6 +1,6 @@
 module homelab-ops.invalid/acceptance/tofu
 
-go 1.26.6
+go 1.27.0
 
 tool github.com/opentofu/opentofu/cmd/tofu
 

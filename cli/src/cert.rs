@@ -6,7 +6,7 @@ use std::io::{self, Write};
 #[cfg(unix)]
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use incus::certificate::{self, CertificateSpec, GeneratedCertificate, SelfSignedError};
 use jiff::Timestamp;
@@ -82,10 +82,10 @@ fn validity(text: &str) -> Result<Duration, String> {
 
 /// Creates the certificate and key files. Returns a report with the fingerprints.
 pub(crate) fn new(new: &New) -> Result<String, CertError> {
-    create_at(new, Timestamp::now().into())
+    create_at(new, Timestamp::now())
 }
 
-fn create_at(new: &New, now: SystemTime) -> Result<String, CertError> {
+fn create_at(new: &New, now: Timestamp) -> Result<String, CertError> {
     let folder = &new.output;
     let files = CERTIFICATES
         .map(|kind| ["key", "crt"].map(|ending| folder.join(format!("{kind}.{ending}"))));
@@ -143,7 +143,7 @@ fn create_at(new: &New, now: SystemTime) -> Result<String, CertError> {
 fn self_signed(
     name: &str,
     validity: Duration,
-    now: SystemTime,
+    now: Timestamp,
 ) -> Result<GeneratedCertificate, CertError> {
     let wanted = CertificateSpec {
         common_name: name.to_owned(),

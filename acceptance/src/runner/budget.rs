@@ -1,6 +1,8 @@
 //! The time that CI has for `make test`, and the scenarios that it runs in its spare time.
 
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
+
+use jiff::Timestamp;
 
 use crate::scenario::{Need, Scenario, Tier};
 
@@ -13,12 +15,12 @@ const HARD_END: Duration = Duration::from_mins(82);
 #[derive(Clone, Copy, Debug)]
 pub struct Budget {
     /// When `make test` started, before it built anything.
-    pub started_at: SystemTime,
+    pub started_at: Timestamp,
 }
 
 impl Budget {
     pub fn elapsed(self) -> Duration {
-        self.started_at.elapsed().unwrap_or_default()
+        Duration::try_from(Timestamp::now() - self.started_at).unwrap_or_default()
     }
 
     pub(super) fn has_room_for(self, scenario: &Scenario) -> bool {
@@ -60,7 +62,7 @@ pub(super) mod tests {
 
     pub(in crate::runner) fn at_minute(minute: u64) -> Budget {
         Budget {
-            started_at: SystemTime::now() - Duration::from_mins(minute),
+            started_at: Timestamp::now() - Duration::from_mins(minute),
         }
     }
 

@@ -68,7 +68,7 @@ fn parse_since(text: &str) -> Result<Moment, &'static str> {
         Some(Moment(
             text.parse::<jiff::civil::DateTime>()
                 .ok()?
-                .to_zoned(TimeZone::UTC)
+                .to_zoned_datetime(TimeZone::UTC)
                 .ok()?
                 .timestamp()
                 .as_millisecond(),

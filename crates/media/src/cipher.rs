@@ -1,6 +1,11 @@
 //! Encrypts and decrypts seeds with [age](https://age-encryption.org). Supports only the X25519 keys of `age-keygen`,
 //! because a provider can't prompt for a passphrase. Errors omit the messages of the `age` crate, to never leak a key.
 
+#![expect(
+    deprecated,
+    reason = "age prefers post-quantum keys, but configurations name X25519 keys"
+)]
+
 use std::fmt;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::str::FromStr;

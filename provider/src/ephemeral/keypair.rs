@@ -159,7 +159,7 @@ fn client_certificate(config: &Value) -> CertificateSpec {
     CertificateSpec {
         common_name: common_name.unwrap_or(DEFAULT_COMMON_NAME).to_owned(),
         validity: validity.unwrap_or(DEFAULT_VALIDITY),
-        now: Timestamp::now().into(),
+        now: Timestamp::now(),
     }
 }
 

@@ -89,7 +89,7 @@ pub(super) fn other_system(context: &Context) -> Result<()> {
         told,
         &[
             "exit status: 2",
-            "Rust 1.95",
+            "Rust 1.100",
             "Incus 6.0",
             "nft (in Debian: nftables)",
             "chromedriver (in Debian: chromium-driver)",

@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind, Result};
 use incus::UpgradedStream;
 use russh_sftp::client::RawSftpSession;
 use russh_sftp::client::error::Error;
-use russh_sftp::protocol::{FileAttributes, OpenFlags, StatusCode};
+use russh_sftp::protocol::{FileAttributes, OpenFlags, SftpHandle, StatusCode};
 
 use super::filesystem::Filesystem;
 use super::hard_links::Inode;
@@ -26,7 +26,7 @@ impl Remote {
 }
 
 impl Filesystem for Remote {
-    type File = String;
+    type File = SftpHandle;
     const CHUNK: u32 = 32 << 10;
 
     async fn stat(&self, path: &str) -> Result<Entry> {
@@ -72,7 +72,7 @@ impl Filesystem for Remote {
             .filename)
     }
 
-    async fn open(&self, path: &str) -> Result<String> {
+    async fn open(&self, path: &str) -> Result<SftpHandle> {
         Ok(self
             .0
             .open(path, OpenFlags::READ, FileAttributes::empty())
@@ -81,13 +81,13 @@ impl Filesystem for Remote {
             .handle)
     }
 
-    async fn read(&self, file: &String, offset: u64) -> Result<Vec<u8>> {
+    async fn read(&self, file: &SftpHandle, offset: u64) -> Result<Vec<u8>> {
         Ok(before_end(self.0.read(file, offset, Self::CHUNK).await)?
             .map(|read| read.data)
             .unwrap_or_default())
     }
 
-    async fn create(&self, path: &str) -> Result<String> {
+    async fn create(&self, path: &str) -> Result<SftpHandle> {
         let private = FileAttributes {
             permissions: Some(0o600),
             ..FileAttributes::empty()
@@ -104,11 +104,11 @@ impl Filesystem for Remote {
             .handle)
     }
 
-    async fn write(&self, file: &String, offset: u64, data: Vec<u8>) -> Result<()> {
+    async fn write(&self, file: &SftpHandle, offset: u64, data: Vec<u8>) -> Result<()> {
         done(self.0.write(file, offset, data).await)
     }
 
-    async fn close(&self, file: String) -> Result<()> {
+    async fn close(&self, file: SftpHandle) -> Result<()> {
         done(self.0.close(file).await)
     }
 

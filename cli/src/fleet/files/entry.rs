@@ -45,7 +45,7 @@ impl Entry {
     pub(in crate::fleet) fn apply_to(&self, path: &Path) -> io::Result<()> {
         use std::os::unix::fs::{PermissionsExt as _, fchown};
         let file = File::open(path)?;
-        file.set_modified(self.mtime.into())?;
+        file.set_modified(self.mtime.try_into().map_err(io::Error::other)?)?;
         match fchown(&file, Some(self.uid), Some(self.gid)) {
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {}
             changed => changed?,
@@ -65,7 +65,7 @@ impl Entry {
             FileType::File => File::options()
                 .write(true)
                 .open(path)?
-                .set_modified(self.mtime.into()),
+                .set_modified(self.mtime.try_into().map_err(io::Error::other)?),
             _ => Ok(()),
         }
     }

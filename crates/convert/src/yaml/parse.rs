@@ -31,7 +31,7 @@ pub(super) fn parse(text: &str, file: &Location) -> Result<Vec<Node>, Diagnostic
     let mut documents = Vec::new();
     loop {
         match builder.next()? {
-            (Event::StreamEnd, _) => return Ok(documents),
+            (Event::StreamEnd { .. }, _) => return Ok(documents),
             (event, location) if event.is_node() => {
                 let (node, _) = builder.node(event, location, 0)?;
                 documents.extend(Some(node).filter(|node| !node.is_null()));
@@ -64,7 +64,7 @@ impl<'a> Builder<'a> {
     fn next(&mut self) -> Result<(Event<'a>, Location), Diagnostic> {
         loop {
             let (event, span) = match self.parser.next_event() {
-                None => return Ok((Event::StreamEnd, self.file.clone())),
+                None => return Ok((Event::stream_end(), self.file.clone())),
                 Some(result) => result.map_err(|error| {
                     if let Some((line, space)) =
                         self.odd_spaces.range(..=error.marker().line()).next()
@@ -82,14 +82,17 @@ impl<'a> Builder<'a> {
                     )
                 })?,
             };
-            if let Event::Scalar(text, style, ..) = &event {
+            if let Event::Scalar {
+                value: text, style, ..
+            } = &event
+            {
                 let lines = span.start.line()..=span.end.line().max(span.start.line());
                 // Quotes and blocks may hold any space.
                 for (line, space) in self
                     .odd_spaces
                     .extract_if(lines, |_, space| text.contains(*space))
                 {
-                    if *style == ScalarStyle::Plain {
+                    if matches!(style, ScalarStyle::Plain { .. }) {
                         return Err(spaces::error(&self.file.with_line(line), space));
                     }
                 }
@@ -97,7 +100,7 @@ impl<'a> Builder<'a> {
             if event.is_node()
                 || matches!(
                     event,
-                    Event::SequenceEnd | Event::MappingEnd | Event::StreamEnd
+                    Event::SequenceEnd { .. } | Event::MappingEnd { .. } | Event::StreamEnd { .. }
                 )
             {
                 return Ok((event, self.file.with_line(span.start.line())));
@@ -116,13 +119,19 @@ impl<'a> Builder<'a> {
         let size_before = self.size;
         self.size += 1;
         let ((value, height), anchor, tag) = match event {
-            Event::Alias(anchor) => return self.alias(anchor, &location, depth),
-            Event::Scalar(text, style, anchor, tag) => {
+            Event::Alias { anchor_id, .. } => return self.alias(anchor_id, &location, depth),
+            Event::Scalar {
+                value: text,
+                style,
+                anchor_id,
+                tag,
+                ..
+            } => {
                 self.size += text.len();
-                ((scalar(&text, style, tag.as_deref()), 0), anchor, tag)
+                ((scalar(&text, style, tag.as_deref()), 0), anchor_id, tag)
             }
-            Event::SequenceStart(_, anchor, tag) => (self.sequence(depth)?, anchor, tag),
-            Event::MappingStart(_, anchor, tag) => (self.mapping(depth)?, anchor, tag),
+            Event::SequenceStart { anchor_id, tag, .. } => (self.sequence(depth)?, anchor_id, tag),
+            Event::MappingStart { anchor_id, tag, .. } => (self.mapping(depth)?, anchor_id, tag),
             _ => return Err(Diagnostic::error(&location, "The YAML ends too early.")),
         };
         let tag = tag
@@ -211,7 +220,7 @@ impl<'a> Builder<'a> {
         let (mut children, mut height) = (Vec::new(), 0);
         loop {
             let (event, location) = self.next()?;
-            if matches!(event, Event::SequenceEnd | Event::MappingEnd) {
+            if matches!(event, Event::SequenceEnd { .. } | Event::MappingEnd { .. }) {
                 return Ok((children, height));
             }
             let (child, below) = self.node(event, location, depth + 1)?;
@@ -222,8 +231,8 @@ impl<'a> Builder<'a> {
 }
 
 fn scalar(text: &str, style: ScalarStyle, tag: Option<&Tag>) -> Value {
-    let is_plain =
-        style == ScalarStyle::Plain && !tag.is_some_and(|tag| tag.is_yaml_core_schema_tag("str"));
+    let is_plain = matches!(style, ScalarStyle::Plain { .. })
+        && !tag.is_some_and(|tag| tag.is_yaml_core_schema_tag("str"));
     if is_plain && matches!(text, "" | "~" | "null" | "Null" | "NULL") {
         return Value::Null;
     }

@@ -3,6 +3,7 @@
 use core::time::Duration;
 use std::time::SystemTime;
 
+use jiff::Timestamp;
 use rcgen::{
     CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, KeyPair,
     KeyUsagePurpose, PKCS_ECDSA_P384_SHA384,
@@ -21,7 +22,7 @@ pub struct CertificateSpec {
     /// How long after `now` the certificate expires.
     pub validity: Duration,
     /// The current time. The certificate is valid from one hour before `now`, to allow for clock skew.
-    pub now: SystemTime,
+    pub now: Timestamp,
 }
 
 /// A certificate and its key pair. It has no `Debug`, so that no log or panic can print the private key.
@@ -49,8 +50,9 @@ pub enum SelfSignedError {
 /// Generates a new key and a client certificate like `incus remote generate-certificate` does, with ECDSA on P-384.
 pub fn self_signed(wanted: &CertificateSpec) -> Result<GeneratedCertificate, SelfSignedError> {
     let key = KeyPair::generate_for(&PKCS_ECDSA_P384_SHA384).map_err(|_| SelfSignedError::Key)?;
-    let begins = wanted.now.checked_sub(CLOCK_SKEW);
-    let ends = wanted.now.checked_add(wanted.validity);
+    let now = SystemTime::try_from(wanted.now).map_err(|_| SelfSignedError::Certificate)?;
+    let begins = now.checked_sub(CLOCK_SKEW);
+    let ends = now.checked_add(wanted.validity);
     let mut parameters = CertificateParams::default();
     parameters.not_before = begins.ok_or(SelfSignedError::Certificate)?.into();
     parameters.not_after = ends.ok_or(SelfSignedError::Certificate)?.into();
@@ -89,7 +91,7 @@ mod tests {
         self_signed(&CertificateSpec {
             common_name: "Käthe's laptop".into(),
             validity: Duration::from_secs(validity),
-            now: SystemTime::UNIX_EPOCH + Duration::from_secs(NOW),
+            now: Timestamp::UNIX_EPOCH + Duration::from_secs(NOW),
         })
     }
 

@@ -26,7 +26,7 @@ impl ConnectionPool {
             let (reply, _) = collect(answer, connection.peer, request.max_response_size)
                 .await
                 .map_err(Failure::cause)?;
-            Err(UpgradeError::Answered(reply))
+            Err(UpgradeError::Answered(Box::new(reply)))
         };
         let limit = request.response_timeout;
         timeout(limit, open)

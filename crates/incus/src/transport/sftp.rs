@@ -45,7 +45,7 @@ impl ConnectionPool {
             }
             Err(
                 match collect(answer, connection.peer, request.max_response_size).await {
-                    Ok((reply, _)) => UpgradeError::Answered(reply),
+                    Ok((reply, _)) => UpgradeError::Answered(Box::new(reply)),
                     Err(
                         Failure::NotSent(cause) | Failure::CutOff(cause) | Failure::TimedOut(cause),
                     ) => cause.into(),

@@ -19,7 +19,7 @@ use super::connect::{Duplex, connect};
 /// The failure to open a websocket or an SFTP connection.
 pub(crate) enum UpgradeError {
     /// The server sent a plain HTTP response instead of upgrading.
-    Answered(Reply),
+    Answered(Box<Reply>),
     /// The connection failed or broke.
     Lost(TransportError),
 }
@@ -61,7 +61,7 @@ impl ConnectionPool {
                 heard: Instant::now(),
             }),
             Some(Err(tungstenite::Error::Http(answer))) => {
-                Err(UpgradeError::Answered(refused(*answer)))
+                Err(UpgradeError::Answered(Box::new(refused(*answer))))
             }
             Some(Err(error)) => Err(UpgradeError::Lost(websocket(error))),
             None => Err(UpgradeError::Lost(TransportError::AnswerTimeout(silence))),

@@ -93,7 +93,7 @@ pub async fn pass(
     };
     let permit = acquire_permit(changes, kind, spec, deadline).await?;
     // Reuse the observation, unless we waited for the permit: another member's change may have altered the cluster.
-    let mut observed = Some(observed).filter(|_| !permit.has_waited());
+    let mut observed = (!permit.has_waited()).then_some(observed);
     loop {
         let observed = match observed.take() {
             Some(observed) => observed,

@@ -218,7 +218,7 @@ impl<'a> Round<'a> {
         self.say(format!("Moving the addresses of apps off {member}"));
         crate::service::hand_over(
             cluster,
-            Some(member).filter(|_| snapshot.listing.standalone.is_none()),
+            snapshot.listing.standalone.is_none().then_some(member),
             None,
         )
         .await;

@@ -44,7 +44,7 @@ pub(crate) async fn move_to(site: &Site, unit: Unit, to: &str) -> Result<(), Err
 pub(crate) async fn with_writes<T>(site: &Site, change: impl Future<Output = T>) -> T {
     let mut confirmed = BTreeSet::new();
     let write = async {
-        for record in 0.. {
+        for record in 0..=u64::MAX {
             if site
                 .instances_of("db")
                 .iter()

@@ -156,7 +156,7 @@ async fn a_machine_that_was_swapped_after_the_read_gets_no_token() {
         let testbed = Testbed::with_cluster(&["a", "b"]).await;
         let certificate = testbed["b"].certificate().fingerprint;
         let mut joiner = testbed.joiner("b");
-        joiner.server_fingerprint = Some(certificate).filter(|_| is_pinned);
+        joiner.server_fingerprint = is_pinned.then_some(certificate);
         // The pass lists the cluster's certificates after it has read the machine, and shortly before the join.
         testbed.after("a: GET /1.0/certificates", "b", |machine| {
             machine.reinstall();

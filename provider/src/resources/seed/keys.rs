@@ -62,7 +62,7 @@ impl MachineKeys {
             let wanted = CertificateSpec {
                 common_name: format!("{machine}-metrics"),
                 validity: METRICS_VALIDITY,
-                now: Timestamp::now().into(),
+                now: Timestamp::now(),
             };
             let pair = self_signed(&wanted).map_err(|error| generation_failed(machine, &error))?;
             self.keys.metrics_certificate = Some(pair.certificate);

@@ -57,7 +57,7 @@ impl Mac {
             return Err(Error::Groups);
         }
         let mut bytes = [0; 6];
-        for (byte, pair) in bytes.iter_mut().zip(digits.chunks_exact(2)) {
+        for (byte, pair) in bytes.iter_mut().zip(digits.as_chunks::<2>().0) {
             *byte = pair.iter().fold(0, |value, digit| value << 4 | digit);
         }
         Mac(bytes).require_unicast()

@@ -41,7 +41,10 @@ pub(super) fn choose(
     if is_loopback(target) || is_exempt(target, &no_proxy) {
         return Ok(None);
     }
-    let intercept = Matcher::builder().all(address).build().intercept(target);
+    let intercept = Matcher::builder()
+        .all(address)
+        .build_lossy()
+        .intercept(target);
     let is_http = |uri: &Uri| matches!(uri.scheme_str(), Some("http" | "https"));
     match intercept.filter(|intercept| is_http(intercept.uri())) {
         Some(intercept) => Ok(Some(Proxy {
@@ -65,7 +68,10 @@ fn is_exempt(target: &Uri, no_proxy: &str) -> bool {
     no_proxy.split(',').map(str::trim).any(|entry| {
         let name = entry.strip_suffix(&port).unwrap_or(entry);
         let name = name.trim_start_matches('*').trim_matches(['[', ']']);
-        let matcher = Matcher::builder().all("http://proxy").no(name).build();
+        let matcher = Matcher::builder()
+            .all("http://proxy")
+            .no(name)
+            .build_lossy();
         entry == "*" || matcher.intercept(target).is_none()
     })
 }

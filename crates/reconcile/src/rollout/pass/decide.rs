@@ -108,7 +108,7 @@ impl Passes<'_, '_> {
             if let Ok(fleet) = store::read_fleet(cluster).await {
                 let agents = Agents {
                     record: &fleet.app(&spec.name),
-                    observation: observation,
+                    observation,
                     lead: fleet.lead.as_ref(),
                 };
                 health

@@ -71,7 +71,6 @@ resource "homelab_app" "web" {
 
   health = {
     check            = { http = { port = 8080, path = "/healthz" } }
-    min_healthy_time = "30s"
     healthy_deadline = "10m"
   }
 
@@ -98,7 +97,7 @@ resource "homelab_app" "postgres" {
     data = { class = "local", path = "/var/lib/postgresql/data", size = "50GiB" }
   }
 
-  health     = { check = { tcp = { port = 5432 } }, min_healthy_time = "30s", healthy_deadline = "5m" }
+  health     = { check = { tcp = { port = 5432 } }, healthy_deadline = "5m" }
   on_destroy = { delete_volumes = false }
 }
 

@@ -235,7 +235,7 @@ async fn run(args: Power, action: Action, waits: bool) -> Result<String> {
     Ok(text::wrap(lines))
 }
 
-/// Names the settings that decide how long the command takes. Each sentence begins with a space.
+/// Says how long the app may take to stop. The sentence begins with a space.
 fn describe_waits(snapshot: &Snapshot, app: &str, action: Action) -> String {
     let (record, observation) = (snapshot.fleet.app(app), snapshot.app(app));
     let Some(spec) = record.spec() else {
@@ -254,14 +254,7 @@ fn describe_waits(snapshot: &Snapshot, app: &str, action: Action) -> String {
             duration::format(period)
         )
     });
-    let health = (action != Action::Stop).then(|| {
-        let time = record.pending().unwrap_or(spec).health.min_healthy_time;
-        format!(
-            " It must stay healthy for {} (`health.min_healthy_time`).",
-            duration::format(time)
-        )
-    });
-    stop.into_iter().chain(health).collect()
+    stop.unwrap_or_default()
 }
 
 fn outcome(unit: &Unit, action: Action, is_partial: bool) -> String {

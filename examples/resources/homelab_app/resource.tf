@@ -14,10 +14,9 @@ resource "homelab_app" "web" {
     config      = { "limits.memory" = "512MiB" }
   }
 
-  # A new generation takes over after 30 healthy seconds. It fails if that takes longer than five minutes.
+  # A new image takes over after 30 healthy seconds. It fails if that takes longer than five minutes.
   health = {
     check            = { http = { port = 80 } }
-    min_healthy_time = "30s"
     healthy_deadline = "5m"
   }
 

@@ -14,7 +14,7 @@ pub(crate) fn outage(spec: &AppSpec, outage: Outage) -> Diagnostic {
     let until = match outage {
         Outage::Restart => "has started, usually for a few seconds.".to_owned(),
         Outage::Trial => format!(
-            "has been healthy for {} (`min_healthy_time`). Incus creates no forward for the address while the old workload \
+            "has passed its health trial, which takes up to {} (`min_healthy_time`). Incus creates no forward for the address while the old workload \
              with its proxy device exists.",
             duration::format(spec.health.min_healthy_time)
         ),

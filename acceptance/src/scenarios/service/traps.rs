@@ -75,7 +75,7 @@ fn refusals(context: &Context, lab: &Lab) -> Result<()> {
 fn from_a_proxy_device(context: &Context, lab: &Lab) -> Result<()> {
     for (name, address, outage) in [
         ("any", "0.0.0.0", "until the new workload has started"),
-        ("named", lab.first().address(), "has been healthy for 1s"),
+        ("named", lab.first().address(), "takes up to 1s"),
     ] {
         let mut site = Site::new(context, lab, name, 80)?;
         let card = site.devices.clone();

@@ -262,6 +262,9 @@ pub struct Observation {
     /// The declared settings that somebody has changed in Incus, by instance name.
     #[serde(skip)]
     pub edits: BTreeMap<String, edits::Edits>,
+    /// The fingerprints of the workloads' images, by instance name.
+    #[serde(skip)]
+    pub base_images: BTreeMap<String, String>,
     /// The stopped instances that keep the root disks of replaced workloads.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub rescues: BTreeSet<String>,

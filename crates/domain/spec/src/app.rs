@@ -367,6 +367,8 @@ impl AppSpec {
         (spec.image.config, spec.image.process_model) = Default::default();
         spec.image.passes_home = false;
         spec.health = spec.health.declared();
+        // Earlier releases have published specs without this flag.
+        spec.health.is_time_declared = false;
         spec.adopts.clear();
         (spec.has_own_bridge, spec.is_isolated) = (false, false);
         spec.protection.clear_resolved();

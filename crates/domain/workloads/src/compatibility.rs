@@ -13,8 +13,8 @@ use domain_spec::value::issue::Issue;
 /// An apply changes no app, stack or job while an agent is older than this. Only the agent app is exempt.
 pub const OLDEST_AGENT: &str = "0.4.0";
 
-/// The first version that reads `health.is_implied`.
-pub const IMPLIED_CHECK: &str = "0.5.0";
+/// The first version that reads `health.is_implied` and `health.is_time_declared`.
+pub const HEALTH_FLAGS: &str = "0.5.0";
 
 /// Returns an agent's version: from the alias of a provider-supplied image, or else from the agent's instance config.
 /// An agent writes that config after its start. Until then it counts as [`OLDEST_AGENT`], so that it blocks no apply.

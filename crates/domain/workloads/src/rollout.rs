@@ -2,7 +2,7 @@
 //!
 //! A *place* is a replica's ordinal, or a machine for a per-node app. Each change of the spec creates a new
 //! *generation* of the workload at each place. The new workload is a *candidate* on *trial* until it has been healthy
-//! for `min_healthy_time`. It is then *promoted*, and the previous generation is deleted. A stateless app runs both
+//! for long enough. It is then *promoted*, and the previous generation is deleted. A stateless app runs both
 //! generations at once. An *exclusive* app stops the old one first, and keeps it for a rollback.
 //!
 //! ```text
@@ -33,6 +33,7 @@ pub mod step;
 pub mod step_results;
 #[cfg(test)]
 mod tests;
+mod trial_time;
 pub mod waits;
 
 use core::time::Duration;

@@ -21,7 +21,7 @@ use domain_spec::app::oci::{ProcessModel, home};
 use domain_spec::app::secret::{self, PreviousRevision, ResolvedSecrets, Secrets};
 use domain_spec::app::{AppSpec, AppType, Check, agent, file};
 use domain_spec::image::ImageConfig;
-use domain_workloads::compatibility::{IMPLIED_CHECK, OLDEST_AGENT};
+use domain_workloads::compatibility::{HEALTH_FLAGS, OLDEST_AGENT};
 use domain_workloads::preflight::image_volumes;
 use domain_workloads::preflight::root_disk;
 use domain_workloads::rollout::PROBE_INTERVAL;
@@ -268,18 +268,20 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
     spec.image.passes_home = home::choose(&spec.image, choice);
     let last_good = before.last_good().filter(|_| !wanted.is_new);
     spec.imply_check(!wanted.declaration["health"]["check"].is_null(), last_good);
-    if spec.health.is_implied {
+    if spec.health.is_implied || spec.health.is_time_declared {
         match Box::pin(agents::wait_for_upgrade(
             cluster,
             &unit,
-            IMPLIED_CHECK,
+            HEALTH_FLAGS,
             &snapshot,
         ))
         .await
         {
             // The health check is only implied, not declared. If the agents are too old for it, drop it instead of
             // failing.
-            Err(Error::Preflight { .. }) => spec.health = spec.health.declared(),
+            Err(Error::Preflight { .. }) if !spec.health.is_time_declared => {
+                spec.health = spec.health.declared()
+            }
             waited => drop(waited?),
         }
     }

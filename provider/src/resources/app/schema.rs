@@ -17,8 +17,8 @@ pub(in crate::resources) fn schema() -> Schema {
         "Manages an app: one or more Incus instances (workloads) that run the same image, with health-checked \
          upgrades.\n\nChanging the image, the workload, a file without `reload` or the health check starts a rollout, which creates \
          a new generation of workloads. So does a change of `volumes`, `mounts`, `placement.group`, `live_migration`, \
-         `stack`, `private_networks`, `lan`, `network_of`, `alloy`, `primary`, `socket` or a secrets version. The new generation is promoted once it has been healthy for \
-         `min_healthy_time` without interruption. If it fails, the app stays on the old generation. `tofu plan` lists \
+         `stack`, `private_networks`, `lan`, `network_of`, `alloy`, `primary`, `socket` or a secrets version. The new generation is promoted once it has stayed healthy for \
+         long enough; see `min_healthy_time`. If it fails, the app stays on the old generation. `tofu plan` lists \
          the steps in `rollout_steps`.\n\nIf larger volumes are your only change, the provider resizes them and \
          the workloads keep running, without a new generation or a restart. An app with `root_disk.keep` changes in place instead.",
     )
@@ -187,7 +187,9 @@ fn health() -> Attribute {
              must reach it. Only for an exclusive app with one replica. A change starts no rollout.",
         ),
         duration("min_healthy_time").describe(
-            "How long a new generation must stay healthy without interruption before it is promoted; `30s` if unset.",
+            "How long a new generation must stay healthy without interruption before it is promoted. If unset, a new image \
+             takes `30s`. Most other changes take `1s`, or `5s` if the check is `running`. A restart ends when the app is \
+             healthy, whatever you set.",
         ),
         duration("healthy_deadline").describe(
             "How long the provider waits for a new generation to pass its health check before it deletes that \

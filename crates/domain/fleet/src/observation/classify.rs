@@ -72,6 +72,10 @@ pub(super) fn of_app(
                         .uuids
                         .insert(workload.name.clone(), uuid.clone());
                 }
+                let image = value(super::BASE_IMAGE).cloned();
+                observation
+                    .base_images
+                    .extend(image.map(|image| (workload.name.clone(), image)));
                 if workload.ever_started
                     && workload.status == Status::Running
                     && value(key::READY) == Some(&workload.started_at)

@@ -169,6 +169,7 @@ fn hashed_health(health: &Health) -> Health {
         // `address` is not hashed, because a router can give the same workload another address.
         address: _,
         is_implied: _,
+        is_time_declared: _,
     } = health.declared();
     Health {
         check,

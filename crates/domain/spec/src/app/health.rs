@@ -6,7 +6,8 @@ use std::net::Ipv4Addr;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The default time that a new workload must stay healthy before it gets the traffic.
+/// The default time that a workload with a new image must stay healthy. It is part of the spec hash, so another value
+/// would restart every app.
 pub const MIN_HEALTHY_TIME: Duration = Duration::from_secs(30);
 /// The default deadline by which a new workload must have been healthy for `min_healthy_time`.
 pub const HEALTHY_DEADLINE: Duration = Duration::from_secs(600);
@@ -46,6 +47,9 @@ pub struct Health {
     /// Whether the user has declared no check, and the provider has chosen the HEALTHCHECK of the image.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub is_implied: bool,
+    /// Whether the user has declared a `min_healthy_time` that equals the default.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub is_time_declared: bool,
 }
 
 impl Default for Health {
@@ -58,6 +62,7 @@ impl Default for Health {
             on_failure: OnFailure::Report,
             address: None,
             is_implied: false,
+            is_time_declared: false,
         }
     }
 }
@@ -72,6 +77,11 @@ impl Health {
             health.check = Check::Running {};
         }
         health
+    }
+
+    /// Whether the user has declared `min_healthy_time`.
+    pub fn has_declared_time(&self) -> bool {
+        self.is_time_declared || self.min_healthy_time != MIN_HEALTHY_TIME
     }
 
     /// Returns the time between two checks after the rollout. Checks that go through Incus cost more, and run less often.

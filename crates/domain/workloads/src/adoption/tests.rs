@@ -156,6 +156,7 @@ fn adoption_starts_no_rollout() {
         assert_eq!(
             seen,
             Observation {
+                base_images: seen.base_images.clone(),
                 load: seen.load.clone(),
                 units: seen.units.clone(),
                 ..after.clone()

@@ -42,7 +42,7 @@ fn an_agent_is_outdated_if_its_image_or_its_config_names_an_older_version() {
         (OLDEST_AGENT, "mine/v1", Some("0.3.0"), true),
         (OLDEST_AGENT, "mine/v1", Some("0.4.0"), false),
         (OLDEST_AGENT, "mine/v1", None, false),
-        (IMPLIED_CHECK, "mine/v1", None, true),
+        (HEALTH_FLAGS, "mine/v1", None, true),
     ] {
         let mut seen = running(image);
         let written = written.map(|version| ("agent-m1-g0".to_owned(), version.to_owned()));
@@ -71,7 +71,7 @@ fn only_agents_that_run_or_can_start_count() {
 fn the_error_names_the_version_the_agents_and_the_fix() {
     let refusal = |image: &str| {
         let seen = running(image);
-        let outdated = OutdatedAgents::find(IMPLIED_CHECK, &seen).expect("an old agent");
+        let outdated = OutdatedAgents::find(HEALTH_FLAGS, &seen).expect("an old agent");
         outdated
             .issue(
                 &domain_fleet::unit::Unit::App("web".to_owned()),

@@ -80,7 +80,7 @@ fn predict(inputs: &Inputs<'_>) -> Forecast {
             Next::Wait(time) if !simulation.memory.health.probes.is_empty() => {
                 simulation.now = simulation.now.plus(
                     simulation
-                        .time_to_first_promotion()
+                        .time_to_first_promotion(&rollout_record)
                         .unwrap_or(time)
                         .saturating_sub(PASS_DURATION),
                 );
@@ -147,16 +147,16 @@ impl Simulation<'_> {
         }
     }
 
-    /// Returns the time until the next candidate has been healthy for `min_healthy_time`.
-    fn time_to_first_promotion(&self) -> Option<Duration> {
+    /// Returns the time until the next candidate has passed its trial.
+    fn time_to_first_promotion(&self, rollout_record: &RolloutRecord) -> Option<Duration> {
+        let inputs = self.inputs(rollout_record);
         let on_trial = |workload: &&Workload| {
             let probes = &self.memory.health.probes;
             probes.contains_key(&workload.name)
         };
         let left = |workload: &Workload| {
             let healthy_for = self.now.since(workload.healthy_since?);
-            let health = &self.start.spec.health;
-            let left = health.min_healthy_time.checked_sub(healthy_for)?;
+            let left = inputs.trial_time(workload).checked_sub(healthy_for)?;
             (!left.is_zero()).then_some(left)
         };
         let workloads = self.observation.workloads.iter().filter(on_trial);

@@ -31,6 +31,9 @@ use super::step::{DeleteReason, Step};
 use super::{Decision, Next, PROBE_INTERVAL};
 use crate::rollout::Inputs;
 
+/// The time between the first two health checks of a candidate that is not healthy yet.
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
+
 /// The inputs and the computed slots for one call of [`decide`].
 pub(super) struct Pass<'a> {
     pub(super) inputs: Inputs<'a>,
@@ -194,20 +197,24 @@ impl<'a> Pass<'a> {
             })
     }
 
-    /// Returns the time until the candidate's next check, the end of its `min_healthy_time` or its deadline, whichever
+    /// Returns the time until the candidate's next check, the end of its trial or its deadline, whichever
     /// is first.
     fn next_check_in(&self, candidate: &Workload, healthy_by: Moment) -> Duration {
-        let health = &self.spec.health;
+        let trial_time = self.trial_time(candidate);
         let healthy = self.probe(candidate) == Some(&Probe::Healthy);
         // Count from the end of this pass's health checks, which can be much later than `self.now`.
         let now = self.checked_at();
         let sustained_in = match candidate.healthy_since {
             Some(since) if healthy && !self.has_stale_stamp(candidate) => {
                 let healthy_for = now.since(since);
-                health.min_healthy_time.saturating_sub(healthy_for)
+                trial_time.saturating_sub(healthy_for)
             }
-            // The candidate counts as healthy only from this pass on, so all of `min_healthy_time` remains.
-            _ if healthy => health.min_healthy_time,
+            // The candidate counts as healthy only from this pass on, so its whole trial remains.
+            _ if healthy => trial_time,
+            // Most programs answer within a second of their start, so the pause doubles from a short one.
+            None if self.probe(candidate).is_some() => {
+                now.since(self.trial_start(candidate)).max(FIRST_PAUSE)
+            }
             _ => PROBE_INTERVAL,
         };
         PROBE_INTERVAL.min(sustained_in).min(healthy_by.since(now))

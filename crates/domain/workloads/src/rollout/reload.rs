@@ -141,7 +141,7 @@ impl<'a> Inputs<'a> {
         }
         let (health, now) = (&self.spec.health, self.checked_at());
         let probe = self.probe(workload);
-        let is_sustained = |since| now.since(since) >= health.min_healthy_time;
+        let is_sustained = |since| now.since(since) >= self.reload_trial_time();
         if probe == Some(&Probe::Healthy) && attempt.healthy_since.is_some_and(is_sustained) {
             return Trial::Passed;
         }
@@ -157,7 +157,7 @@ impl<'a> Inputs<'a> {
         } else {
             format!(
                 "it was not healthy for {} within {}",
-                duration::format(health.min_healthy_time),
+                duration::format(self.reload_trial_time()),
                 duration::format(health.healthy_deadline),
             )
         };

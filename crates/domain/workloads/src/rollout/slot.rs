@@ -86,12 +86,12 @@ pub enum Slot<'a> {
 /// The state of a candidate's trial.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Trial {
-    /// The candidate has not been healthy for `min_healthy_time` yet.
+    /// The candidate has not been healthy for long enough yet.
     Running {
         /// The trial's deadline.
         healthy_by: Moment,
     },
-    /// The candidate has been healthy for `min_healthy_time` without a break.
+    /// The candidate has been healthy for long enough, without a break.
     Passed,
     /// The candidate exited, could not be started, or missed its deadline.
     Failed(String),
@@ -220,9 +220,7 @@ impl<'a> Inputs<'a> {
             .partition(|workload| self.rollout_record.is_pending_delete(workload));
         *live = rest;
         let serves = |workload: &Workload| is_running(workload) && workload.healthy_since.is_some();
-        let proven = |workload: &&Workload| {
-            is_running(workload) && has_min_healthy_time(workload, self.spec, self.now)
-        };
+        let proven = |workload: &&Workload| is_running(workload) && self.has_trial_time(workload);
         // A stateless app keeps its serving workload until a successor passes its trial. An exclusive app can't wait.
         if !self.is_exclusive() && !live.iter().any(proven) {
             pending_delete.retain(|workload| !serves(workload));
@@ -390,11 +388,14 @@ impl<'a> Inputs<'a> {
         }
         // A workload whose trial is open in the rollout record isn't proven: checks may have paused since its stamp.
         let alone_and_sustained = serving.is_none()
-            && has_min_healthy_time(candidate, self.spec, self.now)
+            && self.has_trial_time(candidate)
             && !self.rollout_record.is_on_trial(candidate)
             && !self.is_edited(candidate);
         if self.memory.steps.exited.contains(&candidate.name) {
-            return self.classify_exited(candidate, alone_and_sustained, on_trial);
+            // A short trial is not enough here, or a program that exits after a second would be started for ever.
+            let proven =
+                alone_and_sustained && has_min_healthy_time(candidate, self.spec, self.now);
+            return self.classify_exited(candidate, proven, on_trial);
         }
         if let Some(rival) = serving.filter(|one| self.is_exclusive() && !is_down(one)) {
             return Slot::OldStillRunning(rival);
@@ -469,7 +470,7 @@ pub(super) fn is_running(workload: &Workload) -> bool {
 }
 
 /// Whether the workload's health stamp is at least `min_healthy_time` old.
-pub(super) fn has_min_healthy_time(workload: &Workload, spec: &AppSpec, now: Moment) -> bool {
+fn has_min_healthy_time(workload: &Workload, spec: &AppSpec, now: Moment) -> bool {
     workload
         .healthy_since
         .is_some_and(|since| now.since(since) >= spec.health.min_healthy_time)

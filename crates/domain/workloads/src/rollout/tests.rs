@@ -16,6 +16,7 @@ mod reloads;
 mod resizes;
 mod services;
 mod situations;
+mod trial_times;
 mod trials;
 mod waits;
 
@@ -49,6 +50,8 @@ fn spec(words: &str) -> AppSpec {
         _ => AppType::GenericExclusive,
     };
     let mut spec = AppSpec::new("web", r#type, replicas, image);
+    // The tables assume trials of 30 s for all changes.
+    spec.health.is_time_declared = true;
     let volumes = rest.iter().skip(1);
     spec.volumes = volumes.map(|name| volume(name)).collect();
     spec

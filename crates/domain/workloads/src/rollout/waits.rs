@@ -195,14 +195,12 @@ fn for_slot(inputs: &Inputs<'_>, place: &Place, slot: &Slot<'_>) -> Option<Wait>
 
 fn for_trial(inputs: &Inputs<'_>, candidate: &Workload) -> Wait {
     let (health, name) = (&inputs.spec.health, &candidate.name);
+    let trial_time = inputs.trial_time(candidate);
     let healthy_since = candidate.healthy_since.filter(|_| !candidate.restarted);
     let (goal, end) = match healthy_since {
         Some(since) => (
-            format!(
-                "stay healthy for {}",
-                duration::format(health.min_healthy_time)
-            ),
-            since.plus(health.min_healthy_time),
+            format!("stay healthy for {}", duration::format(trial_time)),
+            since.plus(trial_time),
         ),
         None => (
             match &health.check {

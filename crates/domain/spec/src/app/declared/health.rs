@@ -68,6 +68,11 @@ pub fn read(
     Some(Health {
         address: address?,
         is_implied: false,
+        // The flag means nothing to a device, which has no type, or to an agent, whose upgrade always takes the whole
+        // time. Their earlier releases couldn't read it.
+        is_time_declared: min_healthy_time == Some(MIN_HEALTHY_TIME)
+            && health.min_healthy_time != Given::Absent
+            && r#type.is_some_and(|r#type| r#type != AppType::Agent),
         interval: interval?,
         on_failure: on_failure?,
         check: check?,

@@ -3,7 +3,7 @@
 
 use domain_fleet::observation::{Probe, Workload};
 
-use super::{Trial, has_min_healthy_time};
+use super::Trial;
 use crate::rollout::Inputs;
 
 impl Inputs<'_> {
@@ -12,8 +12,7 @@ impl Inputs<'_> {
         if let Some(Probe::Unfit(why)) = probe {
             return Trial::Failed(why.clone());
         }
-        let is_sustained = has_min_healthy_time(candidate, self.spec, self.now)
-            && !self.has_stale_stamp(candidate);
+        let is_sustained = self.has_trial_time(candidate) && !self.has_stale_stamp(candidate);
         if is_sustained && probe == Some(&Probe::Healthy) {
             return Trial::Passed;
         }
@@ -35,7 +34,7 @@ impl Inputs<'_> {
         };
         Trial::Failed(format!(
             "it was not healthy for {} without a break within {}{seen}",
-            domain_spec::value::duration::format(health.min_healthy_time),
+            domain_spec::value::duration::format(self.trial_time(candidate)),
             domain_spec::value::duration::format(health.healthy_deadline),
         ))
     }

@@ -11,7 +11,7 @@ fn health_must_last_without_a_break() {
     check(
         "
         v1 x1 | 0 g0 v1 running                     | wait 1s
-        v1 x1 | 0 g0 v1 running sick                | wait 1s
+        v1 x1 | 0 g0 v1 running sick                | wait 100ms
         v1 x1 | 0 g0 v1 running well                | web-0-g0: healthy; wait 1s
         v1 x1 | 0 g0 v1 running soaking well        | wait 1s
         v1 x1 | 0 g0 v1 running soaking sick        | web-0-g0: not healthy; wait 1s
@@ -34,7 +34,11 @@ fn health_must_last_without_a_break() {
 #[test]
 fn a_suspend_neither_promotes_nor_fails_a_candidate() {
     for (candidate, before, after) in [
-        ("sick", "web-0-g1: keep the last output; again", "wait 1s"),
+        (
+            "sick",
+            "web-0-g1: keep the last output; again",
+            "wait 100ms",
+        ),
         (
             "healthy well",
             "replica 0: promote generation 1, remove generation 0; again",
@@ -177,7 +181,7 @@ fn a_candidate_has_until_its_deadline() {
         v1 x1 | 0 g0 v1 running soaking well, trial 0 g0 599500ms | wait 500ms
         v1 x1 | 0 g0 v1 running soaking well, trial 0 g0 10m   | web-0-g0: keep the last output; again
         v1 x1 | 0 g0 v1 evacuated, trial 0 g0 10m              | web-0-g0: keep the last output; again
-        v1 x1 | 0 g0 v1 running sick, old trial 0 g0 10h       | wait 1s
+        v1 x1 | 0 g0 v1 running sick, old trial 0 g0 10h       | wait 100ms
         # A candidate that has been healthy for long enough passes, even if it is checked after the deadline.
         v2 x1 | 0 g0 v1 running healthy, 0 g1 v2 running healthy well, trial 0 g1 10h | replica 0: promote generation 1, remove generation 0; again
         v1 x1 | 0 g0 v1 running healthy well, trial 0 g0 10h   | converged
@@ -195,7 +199,7 @@ fn a_trial_without_a_record_is_recorded_at_the_first_look() {
     ] {
         let before = fixture(state);
         let decision = decide_on("v1 x1", &before);
-        assert_eq!(summarize(&decision), "wait 1s");
+        assert_eq!(summarize(&decision), "wait 100ms");
         assert_eq!(
             decision.rollout_record.trial_since(&Place::FIRST, 3),
             Some(NOW),

@@ -214,7 +214,10 @@ impl LookupRecord {
     /// Returns the record without the images and servers that no app tracks.
     #[must_use]
     pub fn pruned(&self, fleet: &Fleet) -> Self {
-        let mut kept = Self::default();
+        let mut kept = Self {
+            unknown: self.unknown.clone(),
+            ..Self::default()
+        };
         for (spec, _) in fleet.auto_updated() {
             let (key, url) = (
                 key(spec),
@@ -226,5 +229,16 @@ impl LookupRecord {
                 .extend(url.and_then(|url| Some((url.clone(), self.pauses.get(url)?.clone()))));
         }
         kept
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pruning_keeps_the_fields_of_a_later_release() {
+        let record: LookupRecord = serde_json::from_str(r#"{"later": 1}"#).expect("a record");
+        assert_eq!(record.pruned(&Fleet::default()), record);
     }
 }

@@ -222,6 +222,10 @@ fn network_settings_that_incusos_would_refuse_are_refused() {
             "uses the NIC of machine.mac",
         ),
         (
+            r#"{"bonds": [{"name": "both", "mode": "802.3ad", "members": ["52:54:00:AB:CD:0E"]}]}"#,
+            "uses the NIC of machine.mac",
+        ),
+        (
             r#"{"bonds": [{"name": "uplink", "mode": "802.3ad", "members": ["52:54:00:00:00:01"]}]}"#,
             "the name of another device",
         ),

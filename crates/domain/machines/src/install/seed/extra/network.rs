@@ -118,10 +118,12 @@ fn check_hwaddr(device: &Json, at: &str, faults: &mut Vec<String>) {
 
 /// Returns an error message if a device in `file` has `machine.mac` as its `hwaddr` or among its `members`.
 pub(super) fn check_uplink_not_reused(file: &Json, mac: &Given<String>) -> Option<String> {
-    let own = Mac::parse(mac.known()?).ok()?.to_string();
+    let own = Mac::parse(mac.known()?).ok()?;
     let is_own = |(_, device, _): &(_, &Json, String)| {
-        let members = items(device, "members");
-        text(device, "hwaddr") == own || members.contains(&Json::Text(own.clone()))
+        let mut macs = items(device, "members").iter().chain(device.get("hwaddr"));
+        macs.any(
+            |one| matches!(one, Json::Text(text) if Mac::parse(text).is_ok_and(|mac| mac == own)),
+        )
     };
     let (_, _, at) = devices(file).into_iter().find(is_own)?;
     Some(format!(

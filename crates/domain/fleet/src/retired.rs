@@ -67,6 +67,9 @@ impl Retirement {
 
 /// Groups the retired volumes among `volumes`.
 pub fn sets(volumes: &[StoredVolume]) -> Vec<RetiredSet> {
+    // Callers compare the sets of two reads, which may list the volumes in another order.
+    let mut volumes = Vec::from_iter(volumes);
+    volumes.sort_by_key(|volume| (&volume.name, &volume.pool));
     let mut sets = BTreeMap::new();
     for volume in volumes {
         let unit = volume.config.get(DATA_OF).and_then(|key| Unit::parse(key));

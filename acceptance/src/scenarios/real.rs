@@ -11,6 +11,7 @@ pub(crate) mod proxy;
 mod readme;
 pub(crate) mod site;
 mod stops;
+mod trials;
 mod tutorial;
 
 use crate::scenario::{Need, Scenario, Tier};
@@ -25,6 +26,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 240,
         tier: Tier::Scenarios,
         run: examples::run,
+    },
+    Scenario {
+        name: "only_a_new_image_waits_thirty_seconds",
+        proves: "With default settings, a changed variable and a restart don't wait 30 s. A variable with which the app \
+                 doesn't start is rolled back, and so is an image that crashes after 20 s.",
+        group: "real",
+        needs: &[Need::Images],
+        seconds: 45,
+        tier: Tier::Test,
+        run: trials::run,
     },
     Scenario {
         name: "miniflux_keeps_its_data_in_a_private_database",

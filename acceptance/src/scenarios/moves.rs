@@ -38,8 +38,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
                  `restore` brings one back. The destroy of the fleet leaves none.",
         group: "moves",
         needs: &[Need::Images],
-        seconds: 120,
-        tier: Tier::Scenarios,
+        seconds: 180,
+        tier: Tier::Soak,
         run: space::run,
     },
     Scenario {

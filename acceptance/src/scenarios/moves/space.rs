@@ -14,7 +14,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     db.site.lab.add_pool(db.pool, "btrfs", &size)?;
     db.create(&db.hcl("m1"))?;
     db.exec(&format!(
-        "head -c 300M /dev/urandom >{DATA}/ballast && sync"
+        "dd if=/dev/urandom of={DATA}/ballast bs=1M count=300 && sync"
     ))?;
     let site = &db.site;
 

@@ -18,7 +18,7 @@ resource "homelab_app" "note" {
   health   = { check = { exec = { command = ["pidof", "sleep"] } } }
   workload = {
     environment = { MODE = "first" }
-    command     = ["sh", "-c", "test $MODE != broken || exit 3; grep -q 1.37 /etc/image-tag && exec sleep 20; exec sleep 9999"]
+    command     = ["sh", "-c", "trap exit TERM; test $MODE != broken || exit 3; time=9999; ! grep -q 1.37 /etc/image-tag || time=20; sleep $time & wait"]
   }
 }
 "#;

@@ -155,9 +155,11 @@ impl Agent {
         })
     }
 
+    /// Returns the next restore test, and the next deletion of a *scratch*. A scratch is the temporary volumes, instances
+    /// and bridge that a restore test or a command such as `homelabctl cp` has created.
     pub(super) fn scratch_tasks(&mut self, view: &FleetView<'_>) -> [KeyedTask; 2] {
         let (mut test, mut sweep) = (None, None);
-        // Incus neither creates nor deletes a bridge while a member is offline.
+        // A scratch may have a bridge, and Incus neither creates nor deletes one while a member is offline.
         if view.outages.is_empty() {
             let units = view
                 .fleet
@@ -180,7 +182,7 @@ impl Agent {
                 match &scratch.run {
                     // Use the restore test's task key, so that this cleanup can't start while this agent runs a test.
                     None => test = duty,
-                    // An interrupted `cp --replace` still needs its files.
+                    // The restore of an interrupted `homelabctl cp --replace` still needs the uploaded files.
                     Some(_)
                         if view
                             .fleet

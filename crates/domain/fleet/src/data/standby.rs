@@ -174,8 +174,8 @@ impl DataRecord {
 
     /// Records that all refreshes of the round with the snapshot `point` have ended. `took_ms` is `None` if one failed.
     ///
-    /// Pass the current state as `site` if the record [has replaced copies](Self::has_replaced_copies), because their
-    /// rescue volumes may have been lost since the restore.
+    /// The new copy displaces older ones. If those are [from before a restore](Self::has_replaced_copies), pass the
+    /// unit's current volumes as `site`. An old copy then stays if no other volume has its data any more.
     pub fn end_round(&mut self, point: &Point, took_ms: Option<u64>, site: Option<&Site>) {
         let is_current = self.pending.get(&PointKind::Copy) == point.snapshot.as_ref();
         let Some(state) = self.standby.as_mut().filter(|_| is_current) else {

@@ -5,6 +5,7 @@
 mod agent;
 mod backups;
 mod chores;
+mod compose;
 mod convert;
 mod copies;
 mod devices;
@@ -19,6 +20,7 @@ mod media;
 mod migration;
 mod moves;
 mod networks;
+mod outage;
 mod plan;
 mod rollout;
 mod root_disk;
@@ -82,6 +84,8 @@ const BENCHMARKS: &[(&str, Benchmark)] = &[
     ("service", service::run),
     ("networks", networks::run),
     ("rollout", |context| on_one_server(context, rollout::run)),
+    ("compose", compose::run),
+    ("compose-scale", compose::scale),
     ("upgrade", upgrade::run),
     ("moves", moves::run),
     ("migration", migration::run),

@@ -3,15 +3,14 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Context as _, Result, anyhow};
+use anyhow::{Context as _, Result};
 use serde_json::json;
 
+use super::outage::outage;
 use super::{median, ratio};
-use crate::process::{self, tool, wait_until};
+use crate::process::{self, tool};
 use crate::scenario::Context;
 use crate::scenarios::real::site::Site;
 use crate::scenarios::service::client::Client;
@@ -22,8 +21,7 @@ const POOL: &str = "data";
 
 const TAGS: [&str; 2] = ["17.5", "17.6"];
 
-/// The pause between two probes of PostgreSQL. `PATIENCE` is a probe's timeout for connecting and for reading.
-const PAUSE: Duration = Duration::from_millis(20);
+/// A probe's timeout for connecting and for reading.
 const PATIENCE: Duration = Duration::from_millis(100);
 
 const APP: &str = r#"
@@ -87,10 +85,10 @@ fn measure(context: &Context, case: &Case) -> Result<()> {
         let (old, new) = (TAGS[round % 2], TAGS[(round + 1) % 2]);
         site.edit(old, new)?;
         let upgrade = || site.workspace.apply()?.succeeded().map(drop);
-        upgrades.push(outage(&app, upgrade)?);
+        upgrades.push(outage(&app, is_ready, upgrade)?);
         site.expect_tag("db", new)?;
         let restart = || set_state(&site, "stop").and_then(|()| set_state(&site, "start"));
-        restarts.push(outage(&peer, restart)?);
+        restarts.push(outage(&peer, is_ready, restart)?);
     }
     let (upgrade, restart) = (median(upgrades), median(restarts));
     println!(
@@ -126,35 +124,6 @@ fn launch_peer(site: &Site, case: &Case) -> Result<Client> {
 fn set_state(site: &Site, action: &str) -> Result<()> {
     let state = json!({ "action": action, "timeout": -1 });
     site.lab.gateway().observer().change_state("peer", &state)
-}
-
-/// Returns the longest gap between successful probes, from before `change` until PostgreSQL is ready again.
-fn outage(client: &Client, change: impl FnOnce() -> Result<()>) -> Result<Duration> {
-    let wait_until_ready = || {
-        wait_until("PostgreSQL is ready", Duration::from_secs(60), || {
-            process::in_network(&client.network, || Ok(is_ready(client)))
-        })
-    };
-    wait_until_ready()?;
-    let is_over = AtomicBool::new(false);
-    let measure = || {
-        let (mut answered, mut longest) = (Instant::now(), Duration::ZERO);
-        while !is_over.load(Ordering::Relaxed) {
-            if is_ready(client) {
-                longest = longest.max(answered.elapsed());
-                answered = Instant::now();
-            }
-            thread::sleep(PAUSE);
-        }
-        Ok(longest.max(answered.elapsed()))
-    };
-    thread::scope(|scope| {
-        let measuring = scope.spawn(|| process::in_network(&client.network, measure));
-        let changed = change().and_then(|()| wait_until_ready());
-        is_over.store(true, Ordering::Relaxed);
-        let longest = measuring.join();
-        changed.and(longest.map_err(|_| anyhow!("the client panicked"))?)
-    })
 }
 
 /// Whether PostgreSQL answers a new connection with a password request. It sends an error while it starts or stops.

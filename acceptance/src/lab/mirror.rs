@@ -184,7 +184,7 @@ fn connect(place: &Host, port: u16) -> Result<TcpStream> {
 
 /// A helper process of the lab. Dropping this kills it.
 #[derive(Debug)]
-pub struct Server(Child);
+pub struct Server(pub(super) Child);
 
 impl Drop for Server {
     fn drop(&mut self) {

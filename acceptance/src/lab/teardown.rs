@@ -25,6 +25,10 @@ pub(super) fn take_down(record: &Record) -> Result<()> {
     }
     crate::logs::save_lab(&record.directory);
     remove_shared_groups();
+    // Docker keeps the cgroups of its containers below one with the name of the lab.
+    remove_groups(Vec::from_iter(
+        hierarchies().map(|path| path.join(&record.id)),
+    ));
     for namespace in record
         .places()
         .map(|place| &place.namespace)
@@ -160,16 +164,18 @@ fn remove_group(group: &Path) -> bool {
 
 /// Removes the shared cgroups that liblxc and Podman leave behind. The kernel refuses to remove one that is in use.
 fn remove_shared_groups() {
-    let root = PathBuf::from("/sys/fs/cgroup");
-    let hierarchies = fs::read_dir(&root)
-        .into_iter()
-        .flatten()
-        .filter_map(Result::ok);
-    for hierarchy in hierarchies.map(|entry| entry.path()).chain([root]) {
+    for hierarchy in hierarchies() {
         for group in ["lxc.pivot", "libpod_parent/conmon", "libpod_parent"] {
             let _ = fs::remove_dir(hierarchy.join(group));
         }
     }
+}
+
+/// Returns the folders that may be the root of a cgroup hierarchy, in either version of cgroups.
+fn hierarchies() -> impl Iterator<Item = PathBuf> {
+    let root = PathBuf::from("/sys/fs/cgroup");
+    let entries = fs::read_dir(&root).into_iter().flatten().flatten();
+    entries.map(|entry| entry.path()).chain([root])
 }
 
 fn delete_namespace(namespace: &str) -> Result<()> {

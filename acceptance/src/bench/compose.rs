@@ -22,6 +22,14 @@ const ROUNDS: usize = 5;
 const BUSYBOX: &str = include_str!("compose/busybox.yaml");
 const MINIFLUX: &str = include_str!("compose/miniflux.yaml");
 
+/// Makes the edit that `convert` suggests for an app without data.
+const STATELESS: &str = r#"
+resource "homelab_app" "bench_web" {
+  type    = "generic-stateless"
+  aliases = null
+}
+"#;
+
 /// The port that both files publish, and the one that Docker publishes instead.
 const PORT: u16 = 8080;
 const PEER_PORT: u16 = 8081;
@@ -95,8 +103,7 @@ impl Sides {
     }
 
     fn make_stateless(&self) -> Result<()> {
-        let text = "resource \"homelab_app\" \"bench_web\" { type = \"generic-stateless\" }\n";
-        self.project.site.workspace.write("override.tf", text)
+        self.project.site.workspace.write("override.tf", STATELESS)
     }
 
     fn ours(&self, script: &str) -> Result<Duration> {

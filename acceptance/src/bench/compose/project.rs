@@ -36,8 +36,9 @@ impl Project {
     /// Converts the Compose file of the project `name` to `NAME.tf`.
     pub(super) fn convert(&self, name: &str, compose: &str) -> Result<()> {
         let compose = compose.replace("name: bench", &format!("name: {name}"));
-        self.site.workspace.write("compose.yaml", &compose)?;
-        self.run("$CTL convert compose.yaml --out .").map(drop)
+        let file = format!("{name}.yaml");
+        self.site.workspace.write(&file, &compose)?;
+        self.run(&format!("$CTL convert {file} --out .")).map(drop)
     }
 
     /// Gives the variable `ROUND` in `bench.tf` a new value, and returns the time of the apply.

@@ -28,6 +28,7 @@ mod images;
 mod init;
 mod jobs;
 pub(crate) mod joins;
+mod key;
 mod kills;
 mod lab;
 pub(crate) mod large_household;
@@ -143,6 +144,7 @@ pub fn all() -> Vec<Scenario> {
         chores::SCENARIOS,
         jobs::SCENARIOS,
         init::SCENARIOS,
+        key::SCENARIOS,
         doctor::SCENARIOS,
         defaults::SCENARIOS,
         program::SCENARIOS,

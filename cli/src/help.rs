@@ -9,7 +9,7 @@ const WIDTH: usize = 100;
 
 /// The headings of the help, each with its commands.
 const GROUPS: [(&str, &str); 7] = [
-    ("Set up", "init convert secret doctor completion"),
+    ("Set up", "init convert key secret doctor completion"),
     ("Watch", "status ps logs history"),
     (
         "Apps and jobs",
@@ -37,6 +37,8 @@ const EXAMPLES: &[&str] = &[
     "init --upgrade",
     "convert ../feeds/compose.yaml --out .",
     "convert ~/compose --out . --skip watchtower",
+    "key",
+    "key new",
     "secret generate db_password",
     "secret list",
     "doctor",

@@ -9,6 +9,7 @@ mod fleet;
 mod gitignore;
 mod help;
 mod image;
+mod key;
 mod new_files;
 mod output;
 mod progress;
@@ -53,10 +54,15 @@ enum Command {
     Convert(convert::Convert),
     /// Edit the encrypted secrets file of the project in this folder
     ///
-    /// The file `secrets.json` is safe in git. Its passphrase is that of the state, from TF_VAR_state_key or from the
-    /// terminal. The first secret also writes `secrets.tf`, which reads the file.
+    /// The file `secrets.json` is safe in git. Its key is that of the state. The command takes it from
+    /// TF_VAR_state_key, or asks for the passphrase. The first secret also writes `secrets.tf`, which reads the file.
     #[command(subcommand)]
     Secret(secret::Command),
+    /// Print the key of the state and the secrets, for TF_VAR_state_key
+    ///
+    /// Run `export TF_VAR_state_key=$(homelabctl key)` once in each shell. The file `state-key.age` has the key behind
+    /// your passphrase. The command asks for the passphrase, or takes it from HOMELAB_PASSPHRASE.
+    Key(key::Key),
     /// Reach the machines of remote sites through WireGuard, without root
     ///
     /// The command reads a wg-quick file, and runs until Ctrl-C or SIGTERM. It creates no network device, and never runs
@@ -126,6 +132,7 @@ fn run(command: Command) -> Result<ExitCode, Box<dyn Error>> {
         Command::Convert(arguments) => return convert::run(arguments),
         Command::Tunnel(arguments) => return tunnel::run(&arguments),
         Command::Secret(command) => secret::run(command)?,
+        Command::Key(arguments) => key::run(arguments)?,
         Command::Completion { shell } => completion::script(shell)?,
         Command::Cert(Cert::New(new)) => cert::new(&new)?,
         Command::Image(Image::Write(write)) => image::write(&write)?,

@@ -41,6 +41,8 @@ pub(crate) fn replace(path: &Path, content: &[u8]) -> Result<(), WriteError> {
         }
         file.as_file().sync_all()?;
         file.persist(&path)?;
+        // The next step may rely on this file. Windows and some network file systems can't sync a folder.
+        let _ = File::open(path.with_file_name(".")).and_then(|folder| folder.sync_all());
         Ok(())
     };
     write().map_err(|cause| WriteError::Unwritable { path, cause })

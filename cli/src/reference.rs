@@ -93,13 +93,11 @@ fn exit_codes() -> String {
     )
 }
 
-/// Returns the commands that have no subcommands.
+/// Returns the commands that run without a further subcommand.
 fn leaves(command: &Command) -> Vec<&Command> {
-    if command.has_subcommands() {
-        command.get_subcommands().flat_map(leaves).collect()
-    } else {
-        vec![command]
-    }
+    let own = (!command.is_subcommand_required_set()).then_some(command);
+    let below = command.get_subcommands().flat_map(leaves);
+    own.into_iter().chain(below).collect()
 }
 
 /// Returns the words that follow `homelabctl`, such as `cert new`.

@@ -2,9 +2,9 @@
 
 mod configuration;
 mod import;
-mod input;
+pub(crate) mod input;
 mod prompt;
-mod store;
+pub(crate) mod store;
 
 use std::error::Error;
 use std::path::Path;
@@ -17,7 +17,7 @@ pub(crate) use import::Import;
 pub(crate) use input::{MIN_PASSPHRASE_BYTES, PASSPHRASE_VARIABLE};
 use store::Store;
 
-const FILE: &str = "secrets.json";
+pub(crate) const FILE: &str = "secrets.json";
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
@@ -55,7 +55,7 @@ pub(crate) enum Command {
         #[arg(required = true)]
         names: Vec<String>,
     },
-    /// Change the passphrase from TF_VAR_old_state_key to TF_VAR_state_key. This restarts no app
+    /// In a project without a key, change the passphrase from TF_VAR_old_state_key to TF_VAR_state_key
     Rekey,
 }
 
@@ -195,6 +195,9 @@ fn remove(folder: &Path, configuration: &Configuration, names: &[String]) -> Res
 }
 
 fn rekey(folder: &Path) -> Result<String> {
+    if crate::key::is_used(folder)? {
+        return Err("the project has a key. `homelabctl key set-passphrase` changes its passphrase, and `homelabctl key new --replace` changes both".into());
+    }
     let file = store::read(folder)?.ok_or(format!("this folder has no {FILE}"))?;
     let new = input::new_passphrase()?;
     if file.open(&new).is_ok() {

@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 
-use super::{median, ratio};
+use super::median;
 use crate::scenario::Context;
 use crate::workspace::Workspace;
 
@@ -22,10 +22,8 @@ pub(super) fn run(context: &Context) -> Result<()> {
         }
     }
     let [none, one, all] = times.map(median);
-    let [one, all] = [one, all].map(|time| time.saturating_sub(none));
     println!(
-        "secrets file         one secret adds {one:.2?} to a first plan of {APPS} apps, and {APPS} add {:.2} times that (aim: at most 1.5)",
-        ratio(all, one)
+        "secrets file         a first plan of {APPS} apps takes {none:.2?} without secrets, {one:.2?} with one, and {all:.2?} with {APPS}"
     );
     Ok(())
 }
@@ -33,7 +31,10 @@ pub(super) fn run(context: &Context) -> Result<()> {
 /// Returns a project in which each of the first `count` apps has its own secret.
 fn project(context: &Context, count: usize) -> Result<Workspace> {
     let mut workspace = context.workspace(&format!("bench-secrets-{count}"))?;
-    workspace.set("TF_VAR_state_key", "a passphrase for the bench");
+    workspace.set(
+        "TF_VAR_state_key",
+        &format!("HOMELAB-KEY-{}", "a".repeat(43)),
+    );
     let mut hcl = format!(
         "provider \"homelab\" {{\n  endpoints = [\"unix://{}/missing\"]\n}}\n",
         workspace.folder().display()

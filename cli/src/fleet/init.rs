@@ -7,17 +7,21 @@ mod upgrade;
 
 use std::collections::BTreeSet;
 use std::env;
+use std::io::{self, IsTerminal as _};
 use std::path::Path;
 
 use clap::Args;
+use secrets::Passphrase;
 
 use super::Result;
 use super::connection::Connection;
+use crate::key::encryption::ENCRYPTION_FILE;
+use crate::key::{self, EXPORT, KEEP, KEY_FILE};
 use crate::output::plain;
 use crate::project;
-use crate::secret::{MIN_PASSPHRASE_BYTES, PASSPHRASE_VARIABLE};
+use crate::secret::{self, MIN_PASSPHRASE_BYTES, PASSPHRASE_VARIABLE};
 use modules::Module;
-use scaffold::{ENCRYPTION_FILE, Scaffold};
+use scaffold::Scaffold;
 
 #[derive(Args)]
 pub(crate) struct Init {
@@ -65,7 +69,7 @@ pub(super) async fn run(args: Init) -> Result<String> {
             .iter()
             .any(|(name, _)| name == ENCRYPTION_FILE)
         {
-            advice.push(passphrase_advice()?);
+            advice.push(add_key(&mut scaffold)?);
         }
         advice.push(
             if args.new_cluster {
@@ -82,6 +86,26 @@ pub(super) async fn run(args: Init) -> Result<String> {
     scaffold.write()?;
     advice.insert(0, scaffold.lines.join("\n"));
     Ok(advice.join("\n\n"))
+}
+
+/// Gives the project a key if the user can give a passphrase for it. Returns the advice.
+fn add_key(scaffold: &mut Scaffold) -> Result<String> {
+    if Path::new(KEY_FILE).exists() {
+        return Ok(format!("In each shell, run: {EXPORT}"));
+    }
+    // Whoever has exported a passphrase for OpenTofu expects the next `tofu` command to work with it.
+    let has_passphrase = secret::input::exported(PASSPHRASE_VARIABLE)
+        .is_some_and(|text| !Passphrase::new(&text).is_key());
+    let can_ask = io::stdin().is_terminal() && io::stderr().is_terminal();
+    if has_passphrase
+        || Path::new(secret::FILE).exists()
+        || !can_ask && key::passphrase::exported().is_none()
+    {
+        return Ok(passphrase_advice()? + "\nTo make each plan faster, run `homelabctl key new`.");
+    }
+    let passphrase = key::passphrase::choose().map_err(|error| error.to_string())?;
+    scaffold.add_key(&Passphrase::random_key()?, &passphrase);
+    Ok(format!("In each shell, run: {EXPORT}\n{KEEP}"))
 }
 
 /// Fails if the user has given a passphrase that OpenTofu would refuse.

@@ -19,6 +19,7 @@ impl Import {
         let names = Arc::new(store::names(folder)?);
         let is_wanted = !names.is_empty()
             || input::exported(input::PASSPHRASE_VARIABLE).is_some()
+            || crate::key::passphrase::exported().is_some() && crate::key::is_used(folder)?
             || io::stderr().is_terminal();
         if !is_wanted {
             writeln!(

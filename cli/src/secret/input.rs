@@ -15,15 +15,22 @@ pub(super) const OLD_PASSPHRASE_VARIABLE: &str = "TF_VAR_old_state_key";
 /// The limit of OpenTofu for the state.
 pub(crate) const MIN_PASSPHRASE_BYTES: usize = 16;
 
-pub(super) fn exported(variable: &str) -> Option<String> {
+pub(crate) fn exported(variable: &str) -> Option<String> {
     env::var(variable).ok().filter(|text| !text.is_empty())
 }
 
-/// Returns the passphrase for the file in `folder`, which may not exist yet.
+/// Returns the key or the passphrase for the file in `folder`, which may not exist yet.
 pub(super) fn passphrase(folder: &Path) -> Result<Passphrase> {
+    if let Some(key) = crate::key::of_project(folder)? {
+        return Ok(key);
+    }
     if !folder.join(FILE).exists() {
         return new_passphrase();
     }
+    exported_or_asked()
+}
+
+pub(crate) fn exported_or_asked() -> Result<Passphrase> {
     Ok(Passphrase::new(&exported_or_typed(
         PASSPHRASE_VARIABLE,
         "Passphrase",

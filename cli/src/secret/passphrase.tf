@@ -1,6 +1,6 @@
 
 variable "state_key" {
-  description = "The passphrase of secrets.json."
+  description = "The key or the passphrase of secrets.json."
   type        = string
   sensitive   = true
   ephemeral   = true

@@ -9,7 +9,7 @@ use secrets::{MAX_FILE_BYTES, Passphrase, SealedFile, Secrets};
 
 use super::configuration::Configuration;
 use super::{FILE, Result, input};
-use crate::new_files;
+use crate::{key, new_files};
 
 /// The decrypted file. Other commands wait while it exists, so that none loses the change of another.
 pub(super) struct Store {
@@ -27,15 +27,12 @@ impl Store {
 
     /// `variable` is where the user sets this passphrase.
     pub(super) fn open_with(folder: &Path, passphrase: Passphrase, variable: &str) -> Result<Self> {
-        // Windows and some network file systems can't lock a folder.
-        let lock = File::open(folder)
-            .ok()
-            .filter(|folder| folder.lock().is_ok());
+        let lock = lock(folder);
         let secrets = match read(folder)?.map(|file| file.open(&passphrase)) {
             Some(Err(secrets::Error::WrongPassphrase)) => {
                 return Err(format!("the passphrase doesn't open {FILE}. Check {variable}").into());
             }
-            Some(opened) => opened?,
+            Some(opened) => opened.map_err(explain)?,
             None => {
                 Configuration::read(folder)?.check_uses_no_file()?;
                 Secrets::default()
@@ -67,6 +64,7 @@ impl Store {
     }
 
     fn write(&self) -> Result<()> {
+        key::check_finished(&self.folder)?;
         let text = self.secrets.seal(&self.passphrase)?;
         Ok(new_files::replace(
             &self.folder.join(FILE),
@@ -75,8 +73,27 @@ impl Store {
     }
 }
 
+/// Waits for the other commands that change the secrets or the key. Windows and some network file systems can't lock a folder.
+pub(crate) fn lock(folder: &Path) -> Option<File> {
+    File::open(folder)
+        .ok()
+        .filter(|folder| folder.lock().is_ok())
+}
+
+/// Says what to do about a file that doesn't open.
+pub(crate) fn explain(error: secrets::Error) -> String {
+    match error {
+        secrets::Error::WrongPassphrase => format!(
+            "the passphrase doesn't open {FILE}. Check {}",
+            input::PASSPHRASE_VARIABLE
+        ),
+        secrets::Error::WrongKey => format!("the key doesn't open {FILE}. Run `{}`", key::EXPORT),
+        other => other.to_string(),
+    }
+}
+
 /// Returns `None` if the folder has no secrets file.
-pub(super) fn read(folder: &Path) -> Result<Option<SealedFile>> {
+pub(crate) fn read(folder: &Path) -> Result<Option<SealedFile>> {
     let mut text = Vec::new();
     match File::open(folder.join(FILE))
         .and_then(|file| file.take(MAX_FILE_BYTES as u64 + 1).read_to_end(&mut text))

@@ -2,32 +2,22 @@
 
 use std::collections::BTreeMap;
 
-use age::secrecy::SecretString;
-use age::{DecryptError, scrypt};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde::{Deserialize, Serialize};
-use unicode_normalization::UnicodeNormalization as _;
 
-use crate::{Error, Secrets, check_name};
+use crate::key::{KEY_WORK_FACTOR, WORK_FACTOR};
+use crate::{Error, Passphrase, Secrets, check_name};
 
 pub const MAX_FILE_BYTES: usize = 8 << 20;
 
-const FORMAT: u32 = 1;
+/// A passphrase opens the file.
+const PASSPHRASE_FORMAT: u32 = 1;
 
-/// The default of the `age` program, which takes 256 MiB. It is fixed, so that a slow machine opens a fast one's file.
-const WORK_FACTOR: u8 = 18;
+/// A random key opens the file.
+const KEY_FORMAT: u32 = 2;
 
 /// The plain text grows in steps of this size, so that the history in git doesn't show the length of each password.
 const PADDING: usize = 1024;
-
-pub struct Passphrase(SecretString);
-
-impl Passphrase {
-    /// Normalises the text as OpenTofu does with each string, so that the provider and `homelabctl` get the same key.
-    pub fn new(text: &str) -> Self {
-        Self(String::from_iter(text.nfc()).into())
-    }
-}
 
 #[derive(Debug, Serialize, Deserialize)]
 pub struct SealedFile {
@@ -35,6 +25,9 @@ pub struct SealedFile {
     versions: BTreeMap<String, u32>,
     /// An age file in base64. It has the versions too, so an edit of the public ones is noticed.
     age: String,
+    /// The same secrets for the new key, while the key changes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    next: Option<String>,
 }
 
 impl SealedFile {
@@ -46,7 +39,7 @@ impl SealedFile {
         if text.len() > MAX_FILE_BYTES {
             return Err(Error::FileTooLarge);
         }
-        if serde_json::from_slice(text).is_ok_and(|header: Header| header.format > FORMAT) {
+        if serde_json::from_slice(text).is_ok_and(|header: Header| header.format > KEY_FORMAT) {
             return Err(Error::NewerFormat);
         }
         serde_json::from_slice(text)
@@ -59,15 +52,44 @@ impl SealedFile {
         self.versions.keys().map(String::as_str)
     }
 
+    pub fn has_key(&self) -> bool {
+        self.format == KEY_FORMAT
+    }
+
     pub fn open(&self, passphrase: &Passphrase) -> Result<Secrets, Error> {
+        let next = self
+            .next
+            .as_ref()
+            .map(|next| self.open_part(next, passphrase));
+        match next {
+            None | Some(Err(Error::WrongPassphrase)) => self.open_part(&self.age, passphrase),
+            Some(opened) => opened,
+        }
+        .map_err(|error| match error {
+            Error::WrongPassphrase if self.has_key() => Error::WrongKey,
+            other => other,
+        })
+    }
+
+    /// Returns the text of a file that also `key` opens. `secrets` are those of this file.
+    pub fn with_next_key(self, secrets: &Secrets, key: &Passphrase) -> Result<String, Error> {
+        let next = Some(secrets.encrypt(key, work_factor(key)));
+        Self { next, ..self }.text()
+    }
+
+    fn text(&self) -> Result<String, Error> {
+        let text =
+            serde_json::to_string_pretty(self).expect("strings and numbers are valid JSON") + "\n";
+        if text.len() > MAX_FILE_BYTES {
+            return Err(Error::FileTooLarge);
+        }
+        Ok(text)
+    }
+
+    fn open_part(&self, part: &str, passphrase: &Passphrase) -> Result<Secrets, Error> {
         const CHANGED: Error = Error::Damaged("its encrypted part was changed");
-        let encrypted = BASE64_STANDARD.decode(&self.age).or(Err(CHANGED))?;
-        let mut identity = scrypt::Identity::new(passphrase.0.clone());
-        identity.set_max_work_factor(WORK_FACTOR);
-        let plain = age::decrypt(&identity, &encrypted).map_err(|error| match error {
-            DecryptError::DecryptionFailed => Error::WrongPassphrase,
-            _ => CHANGED,
-        })?;
+        let encrypted = BASE64_STANDARD.decode(part).or(Err(CHANGED))?;
+        let plain = passphrase.decrypt(&encrypted, CHANGED)?;
         // The error of serde could quote a value.
         let secrets = Secrets(serde_json::from_slice(&plain).or(Err(CHANGED))?);
         if secrets.versions() != self.versions {
@@ -82,7 +104,7 @@ impl SealedFile {
 impl Secrets {
     /// Returns the text of the file.
     pub fn seal(&self, passphrase: &Passphrase) -> Result<String, Error> {
-        self.seal_with(passphrase, WORK_FACTOR)
+        self.seal_with(passphrase, work_factor(passphrase))
     }
 
     pub(crate) fn seal_with(
@@ -90,22 +112,31 @@ impl Secrets {
         passphrase: &Passphrase,
         work_factor: u8,
     ) -> Result<String, Error> {
+        let file = SealedFile {
+            format: if passphrase.is_key() {
+                KEY_FORMAT
+            } else {
+                PASSPHRASE_FORMAT
+            },
+            versions: self.versions(),
+            age: self.encrypt(passphrase, work_factor),
+            next: None,
+        };
+        file.text()
+    }
+
+    fn encrypt(&self, passphrase: &Passphrase, work_factor: u8) -> String {
         let mut plain = serde_json::to_vec(&self.0).expect("strings and numbers are valid JSON");
         plain.resize(plain.len().next_multiple_of(PADDING), b' ');
-        let mut recipient = scrypt::Recipient::new(passphrase.0.clone());
-        recipient.set_work_factor(work_factor);
-        let encrypted =
-            age::encrypt(&recipient, &plain).expect("one passphrase encrypts into memory");
-        let file = SealedFile {
-            format: FORMAT,
-            versions: self.versions(),
-            age: BASE64_STANDARD.encode(encrypted),
-        };
-        let text =
-            serde_json::to_string_pretty(&file).expect("strings and numbers are valid JSON") + "\n";
-        if text.len() > MAX_FILE_BYTES {
-            return Err(Error::FileTooLarge);
-        }
-        Ok(text)
+        let encrypted = age::encrypt(&passphrase.recipient(work_factor), &plain);
+        BASE64_STANDARD.encode(encrypted.expect("one passphrase encrypts into memory"))
+    }
+}
+
+fn work_factor(passphrase: &Passphrase) -> u8 {
+    if passphrase.is_key() {
+        KEY_WORK_FACTOR
+    } else {
+        WORK_FACTOR
     }
 }

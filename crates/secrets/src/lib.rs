@@ -1,7 +1,9 @@
 //! The secrets file of a project: JSON with the public version of each secret, and one age file with all values.
+//! Also the random key that opens it.
 //! This crate reads and writes no files.
 
 mod file;
+mod key;
 #[cfg(test)]
 mod tests;
 
@@ -9,7 +11,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-pub use file::{MAX_FILE_BYTES, Passphrase, SealedFile};
+pub use file::{MAX_FILE_BYTES, SealedFile};
+pub use key::Passphrase;
 
 /// The size limit of one value.
 pub const MAX_VALUE_BYTES: usize = 1 << 20;
@@ -20,6 +23,10 @@ const MAX_NAME_BYTES: usize = 256;
 pub enum Error {
     #[error("the passphrase doesn't open the secrets file")]
     WrongPassphrase,
+    #[error("the key doesn't open the secrets file")]
+    WrongKey,
+    #[error("the file of the key is damaged")]
+    DamagedKey,
     #[error(
         "the secrets file is damaged: {0}. Restore it from git. After a merge, take the whole file from one side"
     )]

@@ -72,7 +72,7 @@ fn a_damaged_or_badly_merged_file_is_refused() {
             "{damaged}"
         );
     }
-    assert_eq!(open(r#"{"format":2}"#, KEY).err(), Some(Error::NewerFormat));
+    assert_eq!(open(r#"{"format":3}"#, KEY).err(), Some(Error::NewerFormat));
 }
 
 #[test]
@@ -105,4 +105,48 @@ fn a_file_of_the_first_format_opens() {
     let text = include_str!("tests/format-1.json");
     let secrets = open(text, "a passphrase for tests").expect("the secrets");
     assert_eq!(Vec::from_iter(secrets.iter()), [("db", "hunter22")]);
+}
+
+#[test]
+fn only_a_whole_key_gets_the_second_format_and_the_cheap_derivation() {
+    use base64::prelude::{BASE64_STANDARD, Engine as _};
+    let key = Passphrase::random_key().expect("a key");
+    let cut = Passphrase::new(&key.expose()[..54]);
+    assert_eq!(cut.fingerprint(), None);
+    for (passphrase, format, stanza_end) in [(key, 2, " 2"), (cut, 1, " 18")] {
+        let text = with("a").seal(&passphrase).expect("a small file");
+        let file: Value = serde_json::from_str(&text).expect("JSON");
+        let age = BASE64_STANDARD.decode(file["age"].as_str().expect("a string"));
+        let age = String::from_utf8_lossy(&age.expect("base64")).into_owned();
+        assert_eq!(file["format"], format);
+        assert!(
+            age.lines()
+                .nth(1)
+                .is_some_and(|line| line.ends_with(stanza_end))
+        );
+    }
+}
+
+#[test]
+fn during_a_change_both_keys_open_the_file() {
+    let (secrets, key) = (with("a"), Passphrase::random_key().expect("a key"));
+    let file = SealedFile::parse(seal(&secrets).as_bytes()).expect("a file");
+    let text = file.with_next_key(&secrets, &key).expect("a small file");
+    for passphrase in [KEY, key.expose()] {
+        assert!(open(&text, passphrase) == Ok(secrets.clone()));
+    }
+    let done = secrets.seal(&key).expect("a small file");
+    assert_eq!(open(&done, KEY).err(), Some(Error::WrongKey));
+}
+
+/// The `age` program opens these samples too. Never replace them.
+#[test]
+fn a_key_file_and_a_file_of_the_second_format_open() {
+    let file = include_str!("tests/state-key.age").replace('\n', "\r\n");
+    let passphrase = Passphrase::new("a passphrase for tests");
+    let key = passphrase.open_key(file.as_bytes()).expect("the key");
+    let secrets = open(include_str!("tests/format-2.json"), key.expose()).expect("the secrets");
+    assert_eq!(Vec::from_iter(secrets.iter()), [("db", "hunter22")]);
+    let cut = passphrase.open_key(&file.as_bytes()[..60]);
+    assert_eq!(cut.err(), Some(Error::DamagedKey));
 }

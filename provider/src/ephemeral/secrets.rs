@@ -17,7 +17,7 @@ impl EphemeralResource for Secrets {
         )
         .attributes([
             Attribute::string("content").required().describe("The text of `secrets.json`."),
-            Attribute::string("passphrase").required().sensitive().describe("The passphrase of the file. Pass it from an ephemeral variable."),
+            Attribute::string("passphrase").required().sensitive().describe("The key of the file, or its passphrase if the project has no key. Pass it from an ephemeral variable."),
             Attribute::map("values", Type::String).computed().sensitive().describe("The secrets by name."),
         ])
     }
@@ -28,7 +28,7 @@ impl EphemeralResource for Secrets {
             SealedFile::parse(text("content").as_bytes()),
             Passphrase::new(text("passphrase")),
         );
-        // Deriving the key takes about a second.
+        // With a passphrase in place of a key, this takes about a second.
         let opened = tokio::task::spawn_blocking(move || file?.open(&passphrase)).await;
         match opened.expect("the decryption doesn't panic, and nothing aborts it") {
             Ok(secrets) => {
@@ -47,6 +47,9 @@ fn diagnose(error: &Error) -> Diagnostic {
     match error {
         Error::WrongPassphrase => Diagnostic::error("The passphrase doesn't open the secrets file")
             .detail("Check TF_VAR_state_key. If you have changed the passphrase of the state, run `homelabctl secret rekey`.")
+            .at("passphrase"),
+        Error::WrongKey => Diagnostic::error("The key doesn't open the secrets file")
+            .detail("TF_VAR_state_key needs the key of the project, not its passphrase. Run: export TF_VAR_state_key=$(homelabctl key)")
             .at("passphrase"),
         _ => Diagnostic::error("The secrets file can't be read")
             .detail(format!("The provider has found that {error}."))

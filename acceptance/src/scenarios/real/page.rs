@@ -24,7 +24,11 @@ pub(super) fn blocks<const N: usize>(page: &str, language: &str) -> Result<[Stri
 }
 
 /// Returns the lines that set variables. A user's shell keeps them, and each shell of a scenario needs them again.
+/// A scenario has no terminal, so it also exports the passphrase that a user types.
 pub(super) fn exports(blocks: &[String]) -> String {
     let lines = blocks.iter().flat_map(|block| block.split_inclusive('\n'));
-    lines.filter(|line| line.starts_with("export ")).collect()
+    let exports = String::from_iter(lines.filter(|line| line.starts_with("export ")));
+    format!(
+        "export HOMELAB_PASSPHRASE=the-typed-passphrase\nif [ -f homelab.json ]; then :\n{exports}fi\n"
+    )
 }

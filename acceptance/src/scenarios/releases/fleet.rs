@@ -101,6 +101,7 @@ pub(super) fn taken_over(context: &Context, release: &Release) -> Result<()> {
         points::delete_rescue_volumes(&observer)?;
     }
     if is_project {
+        project::convert(context, &mut workspace)?;
         project::change_and_restore(&workspace, &observer, release)?;
         fs::remove_file(workspace.folder().join("agent.tf"))?;
     }

@@ -61,6 +61,17 @@ pub(super) fn expect_recorded(workspace: &Workspace, observer: &Observer) -> Res
     Ok(())
 }
 
+/// Gives the project a key, which must change nothing in its plan.
+pub(super) fn convert(context: &Context, workspace: &mut Workspace) -> Result<()> {
+    let tofu = context.programs.tofu.display();
+    workspace
+        .shell(&format!("$CTL key new --tofu {tofu}"))?
+        .succeeded()?;
+    let key = workspace.shell(&format!("HOMELAB_PASSPHRASE='{PASSPHRASE}' $CTL key"))?;
+    workspace.set("TF_VAR_state_key", key.succeeded()?.output.trim());
+    workspace.expect_empty_plan().map(drop)
+}
+
 /// Edits the kept machine, and restores both backups. Call it after db has got a new workload.
 pub(super) fn change_and_restore(
     workspace: &Workspace,

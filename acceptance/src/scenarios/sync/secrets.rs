@@ -64,8 +64,29 @@ pub(super) fn run(context: &Context) -> Result<()> {
         .says("would change secrets_wo_version of homelab_app.web")?;
     repository.sync_once("--auto-approve")?.succeeded()?;
     expect("token-two")?;
+
+    // After `key new`, the sync needs the key in place of the passphrase.
+    let (program, tofu) = (ctl.display(), context.programs.tofu.display());
+    repository.shell(&format!(
+        "{program} key new --tofu {tofu}; git add state-key.age secrets.json"
+    ))?;
+    repository.shell(&set("token-three"))?;
+    repository.push(&app)?;
+    repository
+        .sync_once("--auto-approve")?
+        .failed()?
+        .says("homelabctl key")?;
+    let key = repository
+        .shell(&format!("HOMELAB_PASSPHRASE='{PASSPHRASE}' {program} key"))?
+        .output;
+    repository
+        .site
+        .workspace
+        .set("TF_VAR_state_key", key.trim());
+    repository.sync_once("--auto-approve")?.succeeded()?;
+    expect("token-three")?;
     let found = repository
-        .shell("grep -rlE 'token-(one|two)' . || true")?
+        .shell("grep -rlE 'token-(one|two|three)' . || true")?
         .output;
     ensure!(found.is_empty(), "a value is in {found}");
     Ok(())

@@ -5,14 +5,15 @@ use std::path::Path;
 
 use convert::outline::{self, Block};
 use convert::quote;
+use secrets::Passphrase;
 
 use super::discover::{Agent, Target};
 use super::modules::Module;
 use crate::fleet::Result;
+use crate::key::KEY_FILE;
+use crate::key::encryption::{ENCRYPTION_FILE, Encryption, FOR_PASSPHRASE};
 use crate::project::{self, ClusterConfig};
 use crate::{gitignore, new_files};
-
-pub(super) const ENCRYPTION_FILE: &str = "encryption.tf";
 
 #[derive(Default)]
 pub(super) struct Scaffold {
@@ -54,7 +55,7 @@ impl Scaffold {
             ("versions.tf", "the source of the provider", include_str!("versions.tf"), has(&["required_providers"]).then_some("you have `required_providers`. It needs `homelab = { source = \"homelab-ops/homelab\" }`")),
             ("providers.tf", "the provider block, which reads homelab.json", &provider(&target.config)?, has(&["provider", "homelab"]).then_some("you have a provider block. Check that homelab.json names the same cluster")),
             ("agent.tf", "the agent, with its status page on port 9440", &agent(target), no_agent),
-            (ENCRYPTION_FILE, "the encryption of the state", include_str!("encryption.tf"), declared(has(&["encryption"])).or(plain_state)),
+            (ENCRYPTION_FILE, "the encryption of the state", FOR_PASSPHRASE, declared(has(&["encryption"])).or(plain_state)),
             ("backup_settings.tf", "the backups of converted apps, which are still off", include_str!("backup_settings.tf"), declared(has_backup)),
             (project::FILE, "the cluster, for OpenTofu and homelabctl", &config, None),
         ] {
@@ -62,6 +63,21 @@ impl Scaffold {
         }
         self.has_project = true;
         Ok(())
+    }
+
+    /// Adds the file of `key`, and lets the encryption demand that key.
+    pub(super) fn add_key(&mut self, key: &Passphrase, passphrase: &Passphrase) {
+        self.files.retain(|(name, _)| name != ENCRYPTION_FILE);
+        let files = [
+            (KEY_FILE.to_owned(), key.wrap(passphrase)),
+            (ENCRYPTION_FILE.to_owned(), Encryption::FIRST.for_key(key)),
+        ];
+        self.add(
+            KEY_FILE,
+            "the key of the state, behind your passphrase",
+            None,
+            files,
+        );
     }
 
     /// Writes all files, and completes the `.gitignore` of a project.

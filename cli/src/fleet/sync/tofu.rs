@@ -164,6 +164,7 @@ impl<'a> Tofu<'a> {
         if errors.is_empty() {
             errors.push(String::from_utf8_lossy(&output.stderr).into_owned());
         }
+        errors.splice(..0, crate::key::advice_for_sync(&self.root_module));
         let printed = self.source.redact(&errors.join("\n"));
         process::failure(&format!("tofu {subcommand}"), output, &printed)
     }

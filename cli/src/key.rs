@@ -44,7 +44,7 @@ enum Command {
         #[arg(long)]
         replace: bool,
         /// The OpenTofu program
-        #[arg(long, value_name = "PATH", default_value = "tofu")]
+        #[arg(long, value_name = "PROGRAM", default_value = "tofu")]
         tofu: PathBuf,
     },
     /// Write `state-key.age` with a new passphrase. The key stays the same

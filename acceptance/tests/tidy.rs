@@ -68,9 +68,9 @@ const CRATES: [(&str, &[&str]); 16] = [
 
 /// The modules of `reconcile`, floor by floor from the bottom. Each may import only those before it.
 const FLOORS: [&str; 6] = [
-    "error clock cluster context store",
+    "error clock turns cluster context store",
     "observe admission tombstone devices logs volume image service snapshot",
-    "workload network_lease networking hosts health stack_app joiner preflight rollout",
+    "workload network_lease networking hosts health needs stack_app joiner preflight rollout",
     "protection operation",
     "app stack job trust member",
     "update reboot shutdown recovery notify status usage uninstall self_test doctor agent",

@@ -37,7 +37,7 @@ resource "homelab_app" "feeds_miniflux" {
   image      = { reference = "ghcr.io/miniflux/miniflux:2.2.10" }
   secrets_wo = { PGPASSWORD = var.password, ADMIN_PASSWORD = var.password }
   health     = { check = { http = { port = 8080, path = "/healthcheck" } } }
-  depends_on = [homelab_app.feeds_db]
+  needs      = [homelab_app.feeds_db.name]
 
   private_networks = [homelab_private_network.web.name]
 

@@ -53,12 +53,12 @@ resource "homelab_app" "db" {
 }
 
 resource "homelab_app" "miniflux" {
-  name       = "feeds"
-  type       = "generic-stateless"
-  replicas   = 1
-  stack      = homelab_stack.feeds.name
-  image      = { reference = "ghcr.io/miniflux/miniflux:2.2.9" }
-  depends_on = [homelab_app.db]
+  name     = "feeds"
+  type     = "generic-stateless"
+  replicas = 1
+  stack    = homelab_stack.feeds.name
+  image    = { reference = "ghcr.io/miniflux/miniflux:2.2.9" }
+  needs    = [homelab_app.db.name]
 
   # Users open port 8080 of the machine, before and after each upgrade.
   service = { ports = ["8080"] }

@@ -3,6 +3,7 @@
 mod aged;
 mod changeover;
 mod failed_start;
+mod needs;
 mod oci;
 mod process;
 mod shutdown;
@@ -35,6 +36,15 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 150,
         tier: Tier::Scenarios,
         run: shutdown::run,
+    },
+    Scenario {
+        name: "a_client_stops_before_its_database_and_starts_after_it",
+        proves: "Adding `needs` restarts nothing. `stop`, `start`, `restart`, a shutdown and a boot then keep its order, and wait for the database's check.",
+        group: "containers",
+        needs: &[Need::Registry, Need::Incus7],
+        seconds: 90,
+        tier: Tier::Scenarios,
+        run: needs::run,
     },
     Scenario {
         name: "a_volume_gets_a_new_owner_seconds_after_its_first_use",

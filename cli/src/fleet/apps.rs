@@ -26,7 +26,7 @@ impl Apps {
     }
 }
 
-/// Returns the apps of a unit in the order of their creation.
+/// Returns the apps of a unit in the order of their start.
 pub(super) fn resolve(cluster: &Cluster, fleet: &Fleet, unit: &Unit) -> Result<Vec<String>> {
     match unit {
         Unit::App(name) => check_known(cluster, fleet, Some(name))?,

@@ -8,9 +8,10 @@ use domain_fleet::store::{Fleet, Progress};
 use domain_fleet::unit::Unit;
 use domain_spec::value::duration;
 use domain_workloads::power::Action;
+use domain_workloads::power::sequence::Sequence;
 use domain_workloads::rollout::grace::grace_period;
 use reconcile::app::power;
-use reconcile::app::power::first_stop;
+use reconcile::app::power::{first_stop, together};
 use reconcile::cluster::Cluster;
 use reconcile::error::Error;
 use reconcile::protection::moves::TIMEOUT;
@@ -22,10 +23,10 @@ use super::{Result, apps, interruptible, text};
 
 #[derive(Args)]
 pub(crate) struct Power {
-    /// The names of the apps, which follow one at a time. `stop` begins with the last
+    /// The names of the apps, which follow one at a time, each after its `needs`. `stop` begins with the last
     #[arg(value_name = "APP", required_unless_present = "stack")]
     apps: Vec<String>,
-    /// All apps of this stack
+    /// All apps of this stack, in the order of their `needs`
     #[arg(long, value_name = "NAME", conflicts_with = "apps")]
     stack: Option<String>,
     #[command(flatten)]
@@ -125,11 +126,8 @@ async fn run(args: Power, action: Action, waits: bool) -> Result<String> {
     let mut apps = resolve(&cluster, &snapshot.fleet, &units, action)?;
     let context = interruptible(&cluster, TIMEOUT);
     let runs = |app: &String| !snapshot.fleet.app(app).must_stay_off();
-    match action {
-        // An app may need those that were created before it.
-        Action::Stop => apps.reverse(),
-        Action::Restart if apps.iter().any(runs) => apps.retain(runs),
-        Action::Restart | Action::Start => {}
+    if action == Action::Restart && apps.iter().any(runs) {
+        apps.retain(runs);
     }
     let mut refusals = Vec::from_iter(apps.iter().filter_map(|app| {
         Some(
@@ -142,11 +140,6 @@ async fn run(args: Power, action: Action, waits: bool) -> Result<String> {
     if !refusals.is_empty() {
         return Err(format!("{}. Nothing was changed", refusals.join("; ")).into());
     }
-    let doing = match action {
-        Action::Stop => "Stopping",
-        Action::Start => "Starting",
-        Action::Restart => "Restarting",
-    };
     let siblings = BTreeSet::from_iter(
         apps.iter()
             .flat_map(|app| snapshot.fleet.unit_of(app).apps(&snapshot.fleet)),
@@ -178,61 +171,86 @@ async fn run(args: Power, action: Action, waits: bool) -> Result<String> {
     }
     let (mut lines, mut evacuated) = (Vec::new(), Vec::new());
     let (mut partial, mut with_agent) = (Vec::new(), Vec::new());
-    for app in &apps {
-        if !waits {
-            let left = Box::pin(power::restart_by_agent(&context, app)).await;
-            if left.map_err(|error| describe(&error, app, action))? {
-                lines.push(format!(
-                    "The agent restarts app {app}. `homelabctl status {app}` says \"as declared\" again once it is healthy."
-                ));
-                with_agent.push(app);
-                continue;
-            }
+    for app in apps.iter().filter(|_| !waits) {
+        let left = Box::pin(power::restart_by_agent(&context, app)).await;
+        if left.map_err(|error| describe(&error, app, action))? {
+            lines.push(format!(
+                "The agent restarts app {app}. `homelabctl status {app}` says \"as declared\" again once it is healthy."
+            ));
+            with_agent.push(app.clone());
+        } else {
             text::print([format!(
                 "No agent can restart app {app} now, so the command waits."
             )])?;
         }
-        let has_failed = matches!(snapshot.fleet.app(app).progress(), Progress::Failed(_));
-        let dropped = has_failed.then(|| {
-            "Its last change has failed, and is no longer tried. The next plan shows it again."
-                .to_owned()
-        });
-        let times = describe_waits(&snapshot, app, action);
-        let offer = if waits && action == Action::Restart && snapshot.fleet.agent().is_some() {
-            " With --no-wait, the agent does the waiting."
-        } else {
-            ""
-        };
-        text::print(
-            [format!("{doing} app {app}.{times}{offer}")]
-                .into_iter()
-                .chain(dropped),
-        )?;
-        let waiting = format!("Waiting until it is healthy; see `homelabctl logs {app} -f`");
-        let _spinner = Steps::begin(if action == Action::Stop {
-            "Waiting for its end"
-        } else {
-            &waiting
-        });
-        let skipped = Box::pin(power::run(&context, app, action))
-            .await
-            .map_err(|error| describe(&error, app, action))?;
-        evacuated.extend(skipped.evacuated);
-        partial.extend((!skipped.warnings.is_empty()).then_some(app));
-        lines.extend(skipped.warnings);
+    }
+    apps.retain(|app| !with_agent.contains(app));
+    let sequence = Sequence::new(&snapshot.fleet, &units, &apps, action);
+    let offers_agent = waits && snapshot.fleet.agent().is_some();
+    let spinner = Steps::begin(&match (action, &apps[..]) {
+        (Action::Stop, _) => "Waiting for the stop".to_owned(),
+        (_, [app]) => format!("Waiting until it is healthy; see `homelabctl logs {app} -f`"),
+        _ => "Waiting until the apps are healthy; see `homelabctl logs APP -f`".to_owned(),
+    });
+    // A closed stdout must not stop the change.
+    let on_begin = |app: &str, step| {
+        spinner.suspend(|| drop(text::print(announce(&snapshot, app, step, offers_agent))));
+    };
+    let outcomes = Box::pin(together::run_all(&context, &sequence, action, &on_begin)).await;
+    drop(spinner);
+    let (mut errors, mut untouched) = (Vec::new(), Vec::new());
+    for (app, outcome) in outcomes {
+        match outcome {
+            Some(Ok(skipped)) => {
+                evacuated.extend(skipped.evacuated);
+                partial.extend((!skipped.warnings.is_empty()).then_some(app));
+                lines.extend(skipped.warnings);
+            }
+            Some(Err(error)) => errors.push(describe(&error, &app, action)),
+            None => untouched.push(app),
+        }
+    }
+    if !untouched.is_empty() {
+        let (verb, apps) = (action.verb(), untouched.join(", "));
+        text::print([format!("The command didn't {verb} these apps: {apps}.")])?;
+    }
+    if !errors.is_empty() {
+        return Err(errors.join("\n").into());
     }
     if !evacuated.is_empty() {
         return Err(format!("{} can't start on an evacuated member. Run `homelabctl evacuate MEMBER --end`, and then this command again", evacuated.join(", ")).into());
     }
     for unit in &units {
-        let has_any = |names: &[&String]| {
+        let has_any = |names: &[String]| {
             unit.apps(&snapshot.fleet)
                 .iter()
-                .any(|app| names.contains(&app))
+                .any(|app| names.contains(app))
         };
         lines.extend((!has_any(&with_agent)).then(|| outcome(unit, action, has_any(&partial))));
     }
     Ok(text::wrap(lines))
+}
+
+/// Returns the lines that are printed when `action` begins for `app`.
+fn announce(snapshot: &Snapshot, app: &str, action: Action, offers_agent: bool) -> Vec<String> {
+    let doing = match action {
+        Action::Stop => "Stopping",
+        Action::Start => "Starting",
+        Action::Restart => "Restarting",
+    };
+    let has_failed = matches!(snapshot.fleet.app(app).progress(), Progress::Failed(_));
+    let dropped = has_failed.then(|| {
+        "Its last change has failed, and is no longer tried. The next plan shows it again."
+            .to_owned()
+    });
+    let times = describe_waits(snapshot, app, action);
+    let offer = if offers_agent && action == Action::Restart {
+        " With --no-wait, the agent does the waiting."
+    } else {
+        ""
+    };
+    let first = format!("{doing} app {app}.{times}{offer}");
+    [first].into_iter().chain(dropped).collect()
 }
 
 /// Names the settings that decide how long the command takes. Each sentence begins with a space.

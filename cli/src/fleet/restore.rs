@@ -8,6 +8,7 @@ use domain_fleet::unit::Unit;
 use domain_protection::moves::RestoreOptions;
 use reconcile::context::Context;
 use reconcile::error::{Error, RolloutError};
+use reconcile::protection::moves::OnProgress;
 use reconcile::protection::{catalog, restore, restore_test};
 use serde_json::json;
 
@@ -97,7 +98,12 @@ pub(super) async fn run(args: Restore) -> Result<String> {
         return Err("this data may be inconsistent. Choose another id, or add --allow-inconsistent. Nothing was changed".into());
     }
     text::confirm(unit.name(), args.yes)?;
-    execute(&context, &unit, point, &options).await?;
+    let steps = Steps::begin(&format!("Restoring {unit}"));
+    execute(&context, &unit, point, &options, &|activity| {
+        steps.show(activity)
+    })
+    .await?;
+    drop(steps);
     let (name, after) = (
         unit.argument(),
         catalog::read(&context.cluster, &unit, None).await?,
@@ -129,11 +135,9 @@ async fn execute(
     unit: &Unit,
     point: &Point,
     options: &RestoreOptions,
+    on_progress: OnProgress<'_>,
 ) -> Result<()> {
-    let steps = Steps::begin(&format!("Restoring {unit}"));
-    restore::run(context, unit, point, options, &|activity| {
-        steps.show(activity)
-    })
+    restore::run(context, unit, point, options, on_progress)
     .await
     .map_err(|error| match error {
         Error::Rollout(RolloutError::RestoreFailed { .. }) => format!(

@@ -29,8 +29,8 @@ impl Steps {
     }
 
     /// Hides the bar while `print` writes.
-    pub(super) fn suspend(&self, print: impl FnOnce()) {
-        self.0.suspend(print);
+    pub(super) fn suspend<T>(&self, print: impl FnOnce() -> T) -> T {
+        self.0.suspend(print)
     }
 
     pub(super) fn show(&self, activity: Activity<'_>) {

@@ -28,7 +28,7 @@ use crate::protection::moves;
 use crate::rollout::resume::resume_within;
 use crate::rollout::{self, Rollout};
 use crate::store::{AppRecord, note};
-use crate::{clock, hosts, protection, reboot, update};
+use crate::{clock, hosts, needs, protection, reboot, update};
 
 /// The timeout of one attempt at a task, to which the app's `healthy_deadline` is added. A timed-out task is retried.
 const ATTEMPT_TIME: Duration = Duration::from_secs(30 * 60);
@@ -206,6 +206,7 @@ async fn note(
 #[tracing::instrument(name = "app", level = "error", skip_all, fields(name = record.spec().map(|spec| tracing::field::display(&spec.name))))]
 async fn resume(context: &Context, record: &AppRecord, scope: Scope, backoff: Duration) {
     let Some(spec) = record.spec() else { return };
+    needs::until_ready(context, record, &[]).await;
     let result = Box::pin(resume_within(context, &spec.name, record, scope)).await;
     if !context.deadline.stop.is_cancelled() {
         let next_attempt = Some(clock::now().plus(backoff));

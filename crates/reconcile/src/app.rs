@@ -20,6 +20,7 @@ use domain_fleet::store::Progress;
 use domain_fleet::store::entry::Entry;
 use domain_spec::agent::AgentSettings;
 use domain_spec::app::AppSpec;
+use domain_spec::app::declared::Needs;
 use domain_spec::app::secret::{SecretMap, Secrets};
 use domain_workloads::rollout::policy::Scope;
 use futures_util::future::BoxFuture;
@@ -60,6 +61,8 @@ pub struct ApplyRequest {
     pub waits: bool,
     /// The settings of an agent app.
     pub agent_settings: AgentSettings,
+    /// The resource's `needs` attribute.
+    pub needs: Needs,
 }
 
 /// The error of a failed apply.

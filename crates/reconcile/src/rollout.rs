@@ -14,6 +14,7 @@ pub(crate) mod reservation;
 pub mod resume;
 pub mod revision;
 pub(crate) mod shared_network;
+pub(crate) mod stop;
 mod unpack;
 
 use std::collections::{BTreeMap, BTreeSet};

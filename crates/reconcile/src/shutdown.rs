@@ -5,10 +5,11 @@
 use core::time::Duration;
 
 use domain_automation::shutdown;
-use domain_automation::shutdown::{Plan, Stop};
+use domain_automation::shutdown::{Plan, Stop, UnitStops};
 use domain_fleet::store::history::EventKind;
 use domain_fleet::store::record::Record as _;
-use domain_fleet::store::shutdown::ShutdownRecord;
+use domain_fleet::store::shutdown::{ShutdownRecord, start_order};
+use domain_fleet::unit::Unit;
 use domain_protection::autostart::Change;
 use domain_workloads::rollout::step::StepOutput;
 use futures_util::future::join_all;
@@ -20,11 +21,12 @@ use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
-use crate::job;
 use crate::protection::{autostart, freeze};
 use crate::snapshot::{Snapshot, read_basic};
 use crate::store::{history, note};
+use crate::turns::Turns;
 use crate::workload::{start, stop};
+use crate::{job, needs};
 
 /// The maximum number of stop rounds. A rollout that the shutdown interrupts may start a workload again.
 const ROUNDS: usize = 3;
@@ -48,8 +50,12 @@ pub async fn prepare(context: &Context) -> Result<Vec<String>, Error> {
                 tracing::debug!("{error}");
             }
         }
-        let lists = plan.stops.iter().map(|stops| stop_in_order(context, stops));
-        faults.extend(join_all(lists).await.concat());
+        let turns = Turns::new(&plan.order);
+        let units = plan
+            .stops
+            .iter()
+            .map(|(unit, stops)| stop_unit(context, &turns, unit, stops));
+        faults.extend(join_all(units).await.concat());
         if let Err(error) = mark(context, record).await {
             faults.push(format!(
                 "An app may need the agent to start after the boot: {}.",
@@ -61,7 +67,10 @@ pub async fn prepare(context: &Context) -> Result<Vec<String>, Error> {
             break;
         }
     }
-    let left = plan.stops.iter().flatten();
+    let left = plan
+        .stops
+        .values()
+        .flat_map(|unit| unit.apps.values().flatten());
     faults.extend(left.map(|one| format!("Workload {} still runs.", one.workload)));
     log(context, "is prepared for a shutdown").await;
     Ok(faults)
@@ -75,40 +84,47 @@ async fn read_plan(context: &Context) -> Result<Plan, Error> {
     ))
 }
 
-async fn stop_in_order(context: &Context, stops: &[Stop]) -> Vec<String> {
-    let (fence, mut faults) = (Fence::new(context), Vec::new());
-    for Stop {
-        workload,
-        grace,
-        mark,
-        freezable,
-    } in stops
-    {
-        if context.deadline.is_expired() {
-            break;
-        }
-        let stopping = Box::pin(retry_transient(|| stop(&fence, workload, *grace)));
-        let result = match freezable {
-            Some(unit) => freeze::prevent(context, unit, SNAPSHOT_TIME, stopping).await,
-            None => stopping.await,
-        };
-        match result {
-            Ok(output) => {
-                let killed = format!(
-                    "Workload {workload} didn't stop within its grace period, and was killed."
-                );
-                faults.extend((output == StepOutput::Killed).then_some(killed));
-                // Write the mark now, because the battery may run out before the slowest app stops. A failed write is
-                // retried at the end of the round.
-                let _ = autostart::set(context, core::slice::from_ref(mark)).await;
-            }
-            Err(error) => faults.push(format!(
-                "Workload {workload} didn't stop: {}.",
-                error.describe()
-            )),
-        }
+/// Stops each app of a unit in its turn. Takes the unit's freeze lock once, because its apps would wait for each other's.
+async fn stop_unit(
+    context: &Context,
+    turns: &Turns<'_>,
+    unit: &Unit,
+    stops: &UnitStops,
+) -> Vec<String> {
+    let apps = join_all(stops.apps.iter().map(|(app, stops)| {
+        turns.take(
+            app,
+            join_all(stops.iter().map(|one| stop_workload(context, one))),
+        )
+    }));
+    let faults = if stops.is_freezable {
+        freeze::prevent(context, unit, SNAPSHOT_TIME, apps).await
+    } else {
+        apps.await
+    };
+    faults.into_iter().flatten().flatten().collect()
+}
+
+/// Returns a sentence if the workload didn't stop cleanly.
+async fn stop_workload(context: &Context, planned: &Stop) -> Option<String> {
+    if context.deadline.is_expired() {
+        return None;
     }
-    faults
+    let (fence, workload) = (Fence::new(context), &planned.workload);
+    match Box::pin(retry_transient(|| stop(&fence, workload, planned.grace))).await {
+        Ok(output) => {
+            // Write the mark now, because the battery may run out before the slowest app stops. A failed write is
+            // retried at the end of the round.
+            let _ = autostart::set(context, core::slice::from_ref(&planned.mark)).await;
+            (output == StepOutput::Killed).then(|| {
+                format!("Workload {workload} didn't stop within its grace period, and was killed.")
+            })
+        }
+        Err(error) => Some(format!(
+            "Workload {workload} didn't stop: {}.",
+            error.describe()
+        )),
+    }
 }
 
 async fn mark(context: &Context, record: &ShutdownRecord) -> Result<(), Error> {
@@ -129,10 +145,21 @@ pub async fn cancel(context: &Context) -> Result<bool, Error> {
     };
     let (view, fence) = (snapshot.view(&context.cluster.project), Fence::new(context));
     // Write the marks first, so that the agent retries a workload that fails to start here.
-    let mut result = autostart::set(context, &shutdown::marks(record, &view)).await;
-    for workload in record.stopped(&view) {
-        result = result.and(retry_transient(|| start(&fence, &workload.name)).await);
-    }
+    let marked = autostart::set(context, &shutdown::marks(record, &view)).await;
+    let (order, stopped) = (start_order(&view), record.stopped(&view));
+    let turns = Turns::new(&order);
+    let starts = order.items().map(|app| {
+        turns.take(app, async {
+            let mut result = Ok(());
+            let workloads = view.apps[app.as_str()].workloads.iter();
+            for workload in workloads.filter(|one| stopped.contains(one)) {
+                needs::until_ready(context, &view.fleet.apps[app.as_str()], &[]).await;
+                result = result.and(retry_transient(|| start(&fence, &workload.name)).await);
+            }
+            result
+        })
+    });
+    let result = join_all(starts).await.into_iter().fold(marked, Result::and);
     retry_transient(|| note::delete::<ShutdownRecord>(&context.cluster, &())).await?;
     log(context, "stays on, because its shutdown was cancelled").await;
     result.map(|()| true)

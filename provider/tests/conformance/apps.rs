@@ -129,6 +129,8 @@ pub(super) fn app(run: Conformance) -> Conformance {
         "stack",
         "aliases",
         "private_aliases",
+        // Generated names are no app names, or repeat the name of the app.
+        "needs",
         // These need an exclusive app.
         "lan",
         "network_of",

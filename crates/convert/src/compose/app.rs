@@ -30,6 +30,7 @@ const ORDER: &[&str] = &[
     "secrets_wo",
     "secrets_wo_version",
     "health",
+    "needs",
     "depends_on",
 ];
 

@@ -1,4 +1,4 @@
-//! Converts `depends_on` and `links` to `depends_on` of OpenTofu, which waits until an app is healthy or a job has ended.
+//! Converts `depends_on` and `links` to `needs` between apps. A job is ordered by `depends_on` of OpenTofu.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,22 +46,44 @@ pub(super) fn convert(
             });
             context.report.ok(result);
         }
-        if !needed.is_empty() {
-            let addresses = Expr::list(
-                needed
-                    .iter()
-                    .map(|other| Expr::Code(apps[*other].address())),
-            );
-            apps[index].body.set("depends_on", addresses);
-        }
-        needed.extend(owners.get(&index));
         graph.push(needed);
+    }
+    for (index, needed) in graph.iter().enumerate() {
+        let is_job = apps[index].is_job();
+        let for_apply = needed
+            .iter()
+            .filter(|other| is_job || apps[**other].is_job());
+        let for_apply = Vec::from_iter(for_apply.map(|other| Expr::Code(apps[*other].address())));
+        let needs = needed_apps(index, &graph, apps)
+            .into_iter()
+            .filter(|_| !is_job);
+        let needs = Vec::from_iter(needs.map(|other| Expr::Code(apps[other].address() + ".name")));
+        for (name, list) in [("needs", needs), ("depends_on", for_apply)] {
+            if !list.is_empty() {
+                apps[index].body.set(name, Expr::list(list));
+            }
+        }
+    }
+    for (client, owner) in owners {
+        graph[*client].insert(*owner);
     }
     let circle = Vec::from_iter(unsorted(graph).into_iter().map(|index| &apps[index]));
     if let Some(first) = circle.first() {
         let names = Vec::from_iter(circle.iter().map(|app| app.service)).join(", ");
         context.report.error(&first.node.location, format!("These services wait for each other in a circle: {names}. Remove one entry of `depends_on`."));
     }
+}
+
+/// Returns the apps that a service waits for, itself or through jobs. No job runs at a later start, so it orders none.
+fn needed_apps(index: usize, graph: &[BTreeSet<usize>], apps: &[App<'_>]) -> BTreeSet<usize> {
+    let (mut found, mut next) = (BTreeSet::new(), Vec::from_iter(&graph[index]));
+    while let Some(&other) = next.pop() {
+        if found.insert(other) && apps[other].is_job() {
+            next.extend(&graph[other]);
+        }
+    }
+    found.retain(|other| !apps[*other].is_job());
+    found
 }
 
 /// Returns the service that an entry of `depends_on` or `links` names, and what it waits for.

@@ -1,12 +1,13 @@
 //! Decides which workloads a shutdown of the site stops, and in which order. A shutdown waits for no other operation,
 //! because it may be running on battery power.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use domain_fleet::needs::Order;
 use domain_fleet::observation::{LAST_POWER, Workload};
 use domain_fleet::operation::{self, State};
 use domain_fleet::store::history::Author;
-use domain_fleet::store::shutdown::{ShutdownRecord, agent_starts, apps_by_unit};
+use domain_fleet::store::shutdown::{ShutdownRecord, agent_starts, start_order};
 use domain_fleet::unit::Unit;
 use domain_fleet::view::FleetView;
 use domain_protection::autostart::Change;
@@ -19,9 +20,15 @@ pub struct Stop {
     pub grace: Grace,
     /// The config change that makes the stopped workload start at the next boot.
     pub mark: Change,
-    /// The workload's unit, if a copy or a backup may freeze it. A frozen program can't shut down during its grace
-    /// period.
-    pub freezable: Option<Unit>,
+}
+
+/// The stops of one app or stack.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct UnitStops {
+    /// The stops by app. The replicas of one app don't wait for each other.
+    pub apps: BTreeMap<String, Vec<Stop>>,
+    /// Whether a copy or a backup may freeze the unit. A frozen program can't shut down during its grace period.
+    pub is_freezable: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,8 +36,10 @@ pub struct Plan {
     pub record: ShutdownRecord,
     /// The jobs whose current runs are ended before the workloads stop.
     pub jobs: Vec<String>,
-    /// The outer lists run concurrently. The stops within one list run in order.
-    pub stops: Vec<Vec<Stop>>,
+    /// The units that have a workload to stop.
+    pub stops: BTreeMap<Unit, UnitStops>,
+    /// The order of the apps in `stops`.
+    pub order: Order,
     /// Sentences that say what the shutdown interrupts, and what it can't do.
     pub notices: Vec<String>,
 }
@@ -41,6 +50,7 @@ impl Plan {
         let earlier = view.fleet.shutdown.iter();
         let stopped = earlier.flat_map(|record| record.stopped(view));
         let runs = view.fleet.current_runs();
+        let order = start_order(view).reversed();
         let mut plan = Self {
             record: ShutdownRecord {
                 by: author.name.clone(),
@@ -57,19 +67,24 @@ impl Plan {
                     .collect(),
             },
             jobs: runs.map(|(job, _)| job.to_owned()).collect(),
-            stops: Vec::new(),
+            stops: BTreeMap::new(),
+            order: order.clone(),
             notices: Vec::from_iter(
                 domain_fleet::store::shutdown::current(view)
                     .map(|earlier| format!("{} has prepared a shutdown already.", earlier.by)),
             ),
         };
-        for apps in apps_by_unit(view) {
-            let stops = Vec::from_iter(apps.iter().rev().flat_map(|app| plan.add_app(view, app)));
-            match apps.len() {
-                // The replicas of one app don't wait for each other.
-                1 => plan.stops.extend(stops.into_iter().map(|stop| vec![stop])),
-                _ => plan.stops.extend((!stops.is_empty()).then_some(stops)),
+        for app in order.items() {
+            let (unit, stops) = (view.fleet.unit_of(app), plan.add_app(view, app));
+            if stops.is_empty() {
+                plan.order.retain(|other| other != app);
+                continue;
             }
+            let is_freezable =
+                view.fleet.standby(&unit).is_some() || view.fleet.backup(&unit).is_some();
+            let of_unit = plan.stops.entry(unit).or_default();
+            of_unit.is_freezable = is_freezable;
+            of_unit.apps.insert(app.clone(), stops);
         }
         let running = operation::in_progress(view.fleet, view.now).into_iter();
         let interrupted = running.filter(|one| !one.is_hold()).filter(|one| {
@@ -89,9 +104,6 @@ impl Plan {
         let (Some(spec), observation) = (view.fleet.apps[app].spec(), &view.apps[app]) else {
             return Vec::new();
         };
-        let unit = Unit::of(spec);
-        let is_freezable =
-            view.fleet.standby(&unit).is_some() || view.fleet.backup(&unit).is_some();
         let mut stops = Vec::new();
         for one in &observation.workloads {
             let name = one.name_and_member();
@@ -110,7 +122,6 @@ impl Plan {
                     workload: one.name.clone(),
                     grace: grace_period(spec, observation, one),
                     mark: mark(one),
-                    freezable: is_freezable.then(|| unit.clone()),
                 });
             }
         }

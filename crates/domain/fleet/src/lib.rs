@@ -11,6 +11,7 @@ pub mod interruption;
 pub mod job;
 pub mod member;
 pub mod moves;
+pub mod needs;
 pub mod observation;
 pub mod operation;
 pub mod report;

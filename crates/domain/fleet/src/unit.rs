@@ -46,7 +46,7 @@ impl Unit {
         }
     }
 
-    /// Returns the unit's apps in the order of their creation, which respects the dependencies between them.
+    /// Returns the unit's apps so that each follows those that it needs, and otherwise in the order of their creation.
     pub fn apps(&self, fleet: &Fleet) -> Vec<String> {
         let mut apps: Vec<(&str, &AppRecord)> = match self {
             Self::App(name) => {
@@ -56,15 +56,15 @@ impl Unit {
         };
         apps.retain(|(_, record)| record.progress() != Progress::Gone);
         let created = |record: &AppRecord| record.entry.as_ref().and_then(|entry| entry.created);
-        // An app comes after the one whose network it uses, even if that one was created later.
-        apps.sort_by_key(|(_, record)| {
-            let owner = record.network_of().and_then(|app| fleet.apps.get(app));
-            (
-                created(record).max(owner.and_then(created)),
-                owner.is_some(),
-            )
-        });
-        apps.into_iter().map(|(name, _)| name.to_owned()).collect()
+        apps.sort_by_key(|(_, record)| created(record));
+        let has_needs = apps
+            .iter()
+            .any(|(_, record)| record.needs().next().is_some());
+        let names = Vec::from_iter(apps.into_iter().map(|(name, _)| name.to_owned()));
+        if !has_needs {
+            return names;
+        }
+        fleet.order_by_needs(names).items().cloned().collect()
     }
 
     /// Returns the unit that an app moves with.

@@ -7,6 +7,8 @@
 //! - a workload in a cluster that has a backup, which the user may restore on another member;
 //! - a workload that a move is starting, because an abort may abandon it on its member;
 //! - the workloads of a stopped app.
+//!
+//! The agent also starts an app that has `needs`, because Incus waits for no health check.
 
 pub mod record;
 

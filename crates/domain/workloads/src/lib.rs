@@ -10,6 +10,7 @@ pub mod edited_files;
 pub mod guest;
 pub mod hardware;
 pub mod logs;
+pub mod needs;
 pub mod networking;
 pub mod power;
 pub mod preflight;

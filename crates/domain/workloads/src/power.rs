@@ -5,6 +5,7 @@
 //! case. An apply to a stopped app only stores the new spec next to that one, as pending.
 
 pub mod interruption;
+pub mod sequence;
 mod skipped;
 
 use std::collections::BTreeMap;

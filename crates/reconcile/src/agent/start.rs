@@ -7,9 +7,9 @@ use crate::context::Context;
 use crate::error::Error;
 use crate::rollout::Rollout;
 use crate::store::AppRecord;
-use crate::workload;
+use crate::{needs, workload};
 
-/// Starts `workloads`. The fence blocks the start requests if a move, a failover or an apply has taken over the app
+/// Starts `workloads` once the app's needs answer. The fence blocks the start requests if a move, a failover or an apply has taken over the app
 /// since `record` was read.
 pub(super) async fn run(
     context: &Context,
@@ -19,6 +19,7 @@ pub(super) async fn run(
     let Some(spec) = record.spec() else {
         return Ok(());
     };
+    needs::until_ready(context, record, &[]).await;
     let rollout = Rollout::new(context, spec, record);
     let fence = rollout.fence();
     let starts = Vec::from_iter(workloads.iter().map(|name| workload::start(&fence, name)));

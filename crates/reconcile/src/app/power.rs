@@ -1,6 +1,7 @@
 //! Stops, starts and restarts apps. `domain_workloads::power` makes the decisions.
 
 pub mod first_stop;
+pub mod together;
 
 use domain_fleet::store::entry::Entry;
 use domain_fleet::store::history::EventKind;
@@ -82,9 +83,19 @@ pub async fn run(context: &Context, app: &str, action: Action) -> Result<Skipped
             run::with_heartbeat(cluster, Box::pin(roll_out(context, app, entry.revision))).await
         }
     };
+    // The autostart must follow the revision, also if its rollout has failed.
+    result.and(skipped(context, app, action, &snapshot).await)
+}
 
-    let after = result.and(retry_transient(|| sync_autostart(context, app)).await)?;
-    let (first, last) = (snapshot.app(app), after.app(app));
+/// Ends an action, and returns the workloads that it couldn't reach or start.
+async fn skipped(
+    context: &Context,
+    app: &str,
+    action: Action,
+    before: &Snapshot,
+) -> Result<Skipped, Error> {
+    let after = retry_transient(|| sync_autostart(context, app)).await?;
+    let (first, last) = (before.app(app), after.app(app));
     Ok(Skipped::after(action, &after.fleet, app, &first, &last))
 }
 
@@ -109,8 +120,9 @@ pub async fn restart_by_agent(context: &Context, app: &str) -> Result<bool, Erro
     Ok(true)
 }
 
-async fn roll_out(context: &Context, app: &str, revision: u64) -> Result<(), Error> {
-    let mut record: AppRecord = retry_transient(|| store::read_fleet(&context.cluster))
+/// Reads the app's records. Fails if another process has published a revision after `revision`.
+async fn published(context: &Context, app: &str, revision: u64) -> Result<AppRecord, Error> {
+    let record = retry_transient(|| store::read_fleet(&context.cluster))
         .await?
         .app(app);
     if record.revision() != revision {
@@ -121,6 +133,11 @@ async fn roll_out(context: &Context, app: &str, revision: u64) -> Result<(), Err
         }
         .into());
     }
+    Ok(record)
+}
+
+async fn roll_out(context: &Context, app: &str, revision: u64) -> Result<(), Error> {
+    let mut record = published(context, app, revision).await?;
     loop {
         match resume(context, app, &record).await {
             Err(Error::Store(StoreError::RecordTaken { .. })) => {
@@ -160,6 +177,7 @@ async fn start_changed(
         declaration: info.declaration.parse(),
         waits: true,
         agent_settings: info.agent_settings.clone(),
+        needs: info.needs.clone(),
     };
     let context = context.with_cluster(context.cluster.with_resume_info(&info));
     let applied = apply_for(

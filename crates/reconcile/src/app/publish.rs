@@ -233,6 +233,7 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
     issues.extend(domain_automation::job::admit::check_app_name(
         &spec.name, fleet,
     ));
+    issues.extend(fleet.check_needs(&spec, wanted.needs.as_ref()));
     issues.extend(agent::check_only_agent(&spec, published(fleet)));
     issues.extend(domain_automation::update::check_snapshot(&spec, fleet));
     issues.extend(domain_protection::admit::check_app_in_fleet(

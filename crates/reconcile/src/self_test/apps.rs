@@ -86,6 +86,7 @@ impl Apps<'_> {
             declaration: Default::default(),
             waits: true,
             agent_settings: Default::default(),
+            needs: None,
         };
         let applied = app::apply(self.context, request).await;
         Ok(applied.map_err(|failed| failed.error)?)

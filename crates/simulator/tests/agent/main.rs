@@ -20,6 +20,7 @@ mod jobs;
 mod logs;
 mod members;
 mod moves;
+mod needs;
 mod network_leases;
 mod network_of;
 mod people;

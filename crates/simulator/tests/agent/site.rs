@@ -52,6 +52,7 @@ pub(crate) struct ApplyOptions {
     pub(crate) stop: CancellationToken,
     pub(crate) fleet: Option<&'static str>,
     pub(crate) agent_settings: AgentSettings,
+    pub(crate) needs: domain_spec::app::declared::Needs,
 }
 
 pub(crate) type Process = LocalBoxFuture<'static, Result<(), Error>>;
@@ -162,6 +163,7 @@ impl Site {
                 imported: Vec::new(),
                 waits: !how.returns_at_once,
                 agent_settings: how.agent_settings,
+                needs: how.needs,
             };
             let applied = app::apply(
                 &Context::new(&cluster, &Deadline::new(how.stop, seconds(1800))),

@@ -49,6 +49,7 @@ pub(crate) fn wanted(spec: &AppSpec, is_new: bool) -> ApplyRequest {
         imported: Vec::new(),
         waits: true,
         agent_settings: Default::default(),
+        needs: None,
         declaration: Default::default(),
     }
 }

@@ -116,6 +116,7 @@ impl User {
                 || record.entry.is_none_or(|entry| entry.created.is_none()),
             imported: Vec::new(),
             waits: true,
+            needs: None,
             agent_settings: AgentSettings {
                 image_check_interval: (spec.name == AGENT).then_some(seconds(60)),
                 ..AgentSettings::default()

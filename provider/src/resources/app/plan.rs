@@ -183,6 +183,7 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>, is_isolated: Option<b
                 && !seen.lacks_secrets(&spec, plan.config)
                 && !seen.has_declined_check(plan.config)
                 && seen.agent_settings == super::model::agent_settings(plan.config)
+                && seen.needs == declared(plan.config).needs()
         })
     {
         return;

@@ -8,6 +8,7 @@ use domain_fleet::store::rollout_record::RolloutRecord;
 use domain_fleet::store::{Progress, migrate};
 use domain_spec::agent::AgentSettings;
 use domain_spec::app::AppSpec;
+use domain_spec::app::declared::Needs;
 use domain_spec::app::secret::Secrets;
 use domain_spec::value::moment::Moment;
 use domain_workloads::adoption::AdoptableInstance;
@@ -62,6 +63,9 @@ pub(super) struct Private {
     /// The published settings of an agent app.
     #[serde(default, skip_serializing_if = "AgentSettings::is_default")]
     pub(super) agent_settings: AgentSettings,
+    /// The published `needs`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) needs: Needs,
     /// The instances that the next apply adopts.
     #[serde(default)]
     pub(super) adopts: Vec<AdoptableInstance>,
@@ -127,6 +131,7 @@ impl Private {
                 .resume_info()
                 .map(|info| info.agent_settings.clone())
                 .unwrap_or_default(),
+            needs: record.declared_needs().cloned(),
             at,
             failed_image: None,
             new_image: None,

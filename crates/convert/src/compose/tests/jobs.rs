@@ -22,7 +22,7 @@ fn with_flags(compose: &str, jobs: &[&str], apps: &[&str]) -> Outcome {
 fn an_awaited_service_runs_between_its_database_and_its_app() {
     let rest = "  prepare: {image: a, command: up, environment: {DB_PASSWORD: correct-horse}, depends_on: [db]}\n  db: {image: b}\n";
     file(&(web(WAITS) + rest))
-        .has("depends_on = [homelab_job.prepare]")
+        .has("needs = [homelab_app.db.name] depends_on = [homelab_job.prepare]")
         .has(r#"resource "homelab_job" "prepare" { name = "demo-prepare" stack = homelab_stack.demo.name image"#)
         .has("DB_PASSWORD = var.db_password } depends_on = [homelab_app.db]")
         .lacks("correct-horse")
@@ -114,7 +114,7 @@ fn the_flags_override_each_guess() {
         .has("homelab_app")
         .lacks("job");
     with_flags(&(web(WAITS) + "  prepare: {image: a}\n"), &[], &["prepare"])
-        .has("depends_on = [homelab_app.prepare]")
+        .has("needs = [homelab_app.prepare.name]")
         .reports(Severity::Warning, 4, "only until it is healthy");
 }
 

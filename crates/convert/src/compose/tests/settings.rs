@@ -55,7 +55,7 @@ fn services_share_a_stack_their_volumes_and_their_names() {
         .has(r#"name = "demo-my-app""#)
         .has(r#"aliases = ["box", "my_app"]"#)
         .has(r#"{ path = "/b", from_stack = "files", read_only = true }"#)
-        .has("depends_on = [homelab_app.db]");
+        .has("needs = [homelab_app.db.name]");
 }
 
 #[test]
@@ -183,7 +183,8 @@ fn the_check_of_the_image_runs_where_compose_relies_on_it() {
     };
     file(&(web("") + &waiting("healthy"))).has("check = { image = {} }");
     file(&(web("") + &waiting("started")))
-        .has("depends_on")
+        .has("needs = [homelab_app.web.name]")
+        .lacks("depends_on")
         .lacks("check =");
     file(&(web("healthcheck: {test: a}") + &waiting("healthy")))
         .has("exec = {")

@@ -11,6 +11,7 @@ use domain_fleet::view::FleetView;
 use domain_protection::network_lease::fence;
 use domain_spec::app::{AppType, Strategy};
 use domain_spec::value::moment::Moment;
+use domain_workloads::needs;
 use domain_workloads::networking::shared;
 use domain_workloads::rollout::Inputs;
 use domain_workloads::rollout::phase::{self, Phase};
@@ -198,12 +199,14 @@ impl Agent {
             }
         }
         let workloads = boot::due(record, observation, &booted, &limits, view.now);
+        let waits = self.awaits_need(view, record, observation)
+            || shared::awaited_owner(record, view).is_some();
         let task = match noted {
             Some(rollout_record) => Some(Task::Note {
                 record: Box::new(record.clone()),
                 rollout_record: Box::new(rollout_record),
             }),
-            None if is_held || shared::awaited_owner(record, view).is_some() => None,
+            None if is_held || waits => None,
             None if !workloads.is_empty() => Some(Task::Start {
                 record: Box::new(record.clone()),
                 workloads,
@@ -225,9 +228,26 @@ impl Agent {
             limits,
             downtime,
             is_held,
-            is_idle: !is_held && task.is_none() && shared::awaited_owner(record, view).is_none(),
+            is_idle: !is_held && task.is_none() && !waits,
             ..self.order(&key, version, task)
         })
+    }
+
+    /// Whether the app stays down for now, because an app that it needs is about to return.
+    fn awaits_need(
+        &mut self,
+        view: &FleetView<'_>,
+        record: &AppRecord,
+        observation: &Observation,
+    ) -> bool {
+        // The timers also run while the app is up, so that a need which stays away delays only one of its starts.
+        let mut awaited = needs::returning(record, view);
+        awaited.retain(|need| {
+            !self
+                .timers
+                .has_lasted(format!("{need} is awaited"), needs::PATIENCE)
+        });
+        !awaited.is_empty() && needs::is_about_to_start(record, observation)
     }
 
     /// Adds to `limits` the stopped workloads that the agent may restart. If the rollout record doesn't list a

@@ -3,7 +3,7 @@
 //! | task | begins |
 //! |---|---|
 //! | a failover, a move, a thaw, the repair of an app that is down, hosts files, records | at once |
-//! | a start after a boot | while its member has fewer than [`STARTS_PER_MEMBER`] |
+//! | a start after a boot | while its member has fewer than [`STARTS_PER_MEMBER`]; apps with `needs` count separately |
 //! | another repair | when no app waits for a failover, or for its start after a boot |
 //! | a copy, a backup, a restore test, an update | when no app waits at all, a few at a time: see [`Background`] |
 //!
@@ -82,6 +82,8 @@ enum Class {
     Urgent,
     /// A start after a boot of this member.
     Start(Option<String>),
+    /// The same for an app with `needs`. It may wait for their health, and must not hold up the start of other apps.
+    ClientStart(Option<String>),
     /// The run of a job.
     Run,
     /// Short work that apps may need.
@@ -139,7 +141,7 @@ impl Agent {
             let running = self.running.begins_of(&class).count();
             let may_begin = match class {
                 Class::Urgent => true,
-                Class::Start(_) => running < STARTS_PER_MEMBER,
+                Class::Start(_) | Class::ClientStart(_) => running < STARTS_PER_MEMBER,
                 Class::Run | Class::Upkeep => running < MAX_TASKS,
                 Class::Repair => downtime < Downtime::Start && running < MAX_REPAIRS,
                 Class::Background => {
@@ -201,7 +203,11 @@ fn class(view: &FleetView<'_>, task: &Task, downtime: Downtime) -> Class {
             let first = observation
                 .zip(workloads.first())
                 .and_then(|(observation, name)| observation.workload(name));
-            Class::Start(first.and_then(|one| one.member.clone()))
+            let member = first.and_then(|one| one.member.clone());
+            match view.fleet.needed_apps(record).next() {
+                Some(_) => Class::ClientStart(member),
+                None => Class::Start(member),
+            }
         }
         Task::Resume { .. } if downtime != Downtime::None => Class::Urgent,
         Task::Note { .. }

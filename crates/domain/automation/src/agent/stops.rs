@@ -140,7 +140,7 @@ pub(super) fn presumed_crash(
         return Some(STOP_EVENT_DELAY);
     }
     // After a boot, Incus's autostart may have failed on a missing share too, which leaves `healthy_since` set. Also,
-    // the apps of a stack start in any order, so one may exit because its database isn't up yet.
+    // Incus starts the apps of a stack in any order, so one may exit because its database isn't up yet.
     let depends_on_others = spec.has_shares() || spec.stack.is_some();
     let is_recent = now.since(*observation.last_starts.get(&workload.name)?) < BOOT_WINDOW;
     (depends_on_others && workload.restarted && is_recent).then_some(STOP_EVENT_DELAY)

@@ -19,7 +19,7 @@ pub struct Rename {
 }
 
 impl MoveRecord {
-    /// Returns the workloads on the old member, each with its app. The app that was created last comes first.
+    /// Returns the workloads on the old member, each with its app. An app comes before those that it needs.
     pub fn old_workloads<'a>(&self, site: &'a Site) -> Vec<(&'a str, &'a Workload)> {
         let all = site.apps.iter().rev().flat_map(|(app, observation)| {
             observation

@@ -12,10 +12,13 @@ use crate::unit::Unit;
 pub(crate) fn mark_autostart(fleet: &mut Fleet) {
     let has_agent = fleet.agent().is_some();
     let project = fleet.project_of_spread_agents();
+    let project_of_agents = fleet.project_of_equal_agents();
     let is_forbidden = |app: &&String| {
         let unit = fleet.unit_of(app);
         fleet.apps[*app].stopped().is_some()
             || fleet.apps[*app].network_of().is_some()
+            || fleet.needed_apps(&fleet.apps[*app]).next().is_some()
+                && project_of_agents.is_some_and(|project| fleet.is_in_project(&unit, project))
             || has_agent && fleet.standby(&unit).is_some()
             || fleet.backup(&unit).is_some()
                 && project.is_some_and(|project| fleet.is_in_project(&unit, project))
@@ -37,8 +40,15 @@ impl Fleet {
         let (_, agent) = self.agent()?;
         let slots = agent.rollout_record.slots.values();
         let is_spread = slots.filter(|slot| slot.serving.is_some()).count() > 1;
+        self.project_of_equal_agents().filter(|_| is_spread)
+    }
+
+    /// Returns the agents' project, if any of them may become the acting one. Only then do the agents start the apps that
+    /// have `needs`. With a `primary`, the outage of that member would keep those apps off on all members.
+    fn project_of_equal_agents(&self) -> Option<&str> {
+        let (_, agent) = self.agent()?;
         let project = agent.entry.as_ref()?.project.as_deref();
-        project.filter(|_| is_spread && agent.spec().is_some_and(|spec| spec.primary.is_none()))
+        project.filter(|_| agent.spec().is_some_and(|spec| spec.primary.is_none()))
     }
 
     /// Whether the agent will start the workloads of `spec` because of a `backup`, once `spec` is published in `project`.

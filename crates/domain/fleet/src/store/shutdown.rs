@@ -10,6 +10,7 @@ use domain_spec::app::AppType;
 use domain_spec::value::moment::Moment;
 use serde::{Deserialize, Serialize};
 
+use crate::needs::Order;
 use crate::observation::{Status, Workload};
 use crate::report::Finding;
 use crate::store::record::{IfUnreadable, Record, UnknownFields};
@@ -55,9 +56,9 @@ impl ShutdownRecord {
     /// that it may depend on. Omits workloads that a rollout or a move has taken out of service.
     pub fn stopped<'a>(&self, view: &'a FleetView<'_>) -> Vec<&'a Workload> {
         let mut stopped = Vec::new();
-        for app in apps_by_unit(view).concat() {
-            let (record, observation) = (&view.fleet.apps[&app], &view.apps[app.as_str()]);
-            if record.must_stay_off() || view.fleet.switching_move(&app).is_some() {
+        for app in start_order(view).items() {
+            let (record, observation) = (&view.fleet.apps[app], &view.apps[app.as_str()]);
+            if record.must_stay_off() || view.fleet.switching_move(app).is_some() {
                 continue;
             }
             stopped.extend(observation.workloads.iter().filter(|one| {
@@ -104,15 +105,15 @@ pub fn agent_starts(view: &FleetView<'_>) -> BTreeMap<String, String> {
         .collect()
 }
 
-/// Returns the apps of each unit in the order of their start. The agents are left out, because Incus stops them.
-pub fn apps_by_unit(view: &FleetView<'_>) -> Vec<Vec<String>> {
+/// Returns the order in which all apps start. The agents are left out, because Incus stops them.
+pub fn start_order(view: &FleetView<'_>) -> Order {
     let is_wanted = |app: &String| {
         let spec = view.fleet.apps[app].spec();
         view.apps.contains_key(app.as_str())
             && spec.is_some_and(|spec| spec.r#type != AppType::Agent)
     };
     let units = BTreeSet::from_iter(view.apps.keys().map(|app| view.fleet.unit_of(app)));
-    let apps = units.iter().map(|unit| unit.apps(view.fleet));
-    apps.map(|apps| apps.into_iter().filter(is_wanted).collect())
-        .collect()
+    let mut order = view.fleet.start_order(&units);
+    order.retain(is_wanted);
+    order
 }

@@ -16,6 +16,7 @@ use crate::value::name;
 pub use file::DeclaredFile;
 pub use lan::{DeclaredLan, DeclaredLanNetwork};
 pub use mount::{DeclaredMount, DeclaredTmpfs};
+pub use needs::Needs;
 pub use networking::DeclaredNetworking;
 pub use reload::DeclaredReload;
 pub use root_disk::DeclaredRootDisk;
@@ -33,6 +34,7 @@ mod image;
 mod kind;
 mod lan;
 pub mod mount;
+mod needs;
 mod networking;
 pub mod parse;
 pub mod paths;
@@ -102,6 +104,7 @@ pub struct Declared {
     pub mounts: Given<BTreeMap<String, Given<DeclaredMount>>>,
     pub stack: Given<String>,
     pub aliases: Given<Vec<Given<String>>>,
+    pub needs: Given<Vec<Given<String>>>,
     #[serde(skip)]
     pub networking: DeclaredNetworking,
     #[serde(skip)]
@@ -301,8 +304,10 @@ impl Declared {
         let health = health.map(|health| lan::with_check_address(health, networking.as_ref()));
         networking::check(self, r#type, replicas, image.as_ref(), &mut issues);
         let agent_settings = self.agent_settings.read(&mut issues);
+        let needs = needs::read(self, r#type, &mut issues);
         let spec = || {
             agent_settings?;
+            needs?;
             Some(AppSpec {
                 name: name?,
                 r#type: r#type?,

@@ -65,6 +65,7 @@ pub(super) async fn write(
         declaration: (&wanted.declaration).into(),
         relocations,
         agent_settings: wanted.agent_settings.clone(),
+        needs: wanted.needs.clone(),
         default_logs: if wanted.is_new {
             Some(LogMode::Kept)
         } else {

@@ -107,9 +107,7 @@ impl Mover<'_> {
         }
         self.lock(&self.site().await?).await?;
         let locked = self.site().await?;
-        for (app, workload) in abort.new_workloads(&locked).map_err(Error::refused)? {
-            self.stop(&locked, app, workload).await?;
-        }
-        Ok(())
+        let workloads = abort.new_workloads(&locked).map_err(Error::refused)?;
+        self.stop_all(&locked, &workloads).await
     }
 }

@@ -49,14 +49,10 @@ impl Mover<'_> {
             let (unit, from) = (&self.record.unit, &self.record.copy.from);
             end_lease(&self.context, (&locked, unit), from, &restore.point).await?;
         }
-        for (app, workload) in self
-            .record
-            .old_workloads(&locked)
-            .into_iter()
-            .filter(|_| !self.record.abandons())
-        {
-            self.stop(&locked, app, workload).await?;
+        if self.record.abandons() {
+            return Ok(());
         }
-        Ok(())
+        self.stop_all(&locked, &self.record.old_workloads(&locked))
+            .await
     }
 }

@@ -13,7 +13,6 @@ use domain_workloads::rollout::PROBE_INTERVAL;
 use domain_workloads::rollout::policy::Scope;
 use futures_util::FutureExt as _;
 use futures_util::future::join_all;
-use tokio::sync::watch;
 use tokio::time::sleep;
 use tracing::Instrument as _;
 
@@ -23,7 +22,8 @@ use crate::error::{Error, StoreError};
 use crate::observe::facts;
 use crate::protection::moves::RolloutError;
 use crate::rollout::resume::resume_with_known_facts;
-use crate::{observe, store};
+use crate::turns::Turns;
+use crate::{needs, observe, store};
 
 /// The longest polling interval for a starting app, so that one slow list request doesn't delay the next app for long.
 const MAX_PAUSE: Duration = PROBE_INTERVAL.saturating_mul(5);
@@ -59,7 +59,7 @@ impl Mover<'_> {
         Ok(site)
     }
 
-    /// Starts each app once the previous app is healthy, because it may depend on that app.
+    /// Starts each app once the apps that it needs are healthy.
     async fn start_apps(&self, site: &Site) -> Result<(), Error> {
         let (cluster, fleet) = (&self.context.cluster, &site.fleet);
         let starter = self.record.starter(site);
@@ -71,25 +71,25 @@ impl Mover<'_> {
         }
         // The units of one failover share these facts. After an error, each rollout reads them again.
         facts::refresh(cluster, MAX_FACTS_AGE).await;
-        let apps = self.record.unit.apps(fleet);
-        let turn = &watch::Sender::new(0);
+        let order = &fleet.start_order([&self.record.unit]);
+        let (turns, apps) = (&Turns::new(order), &Vec::from_iter(order.items().cloned()));
         let start = |index: usize| {
-            let (app, is_last) = (&apps[index], index + 1 == apps.len());
-            let pass_turn = move || turn.send_modify(|turn| *turn = (index + 1).max(*turn));
-            async move {
-                let _ = turn.subscribe().wait_for(|turn| *turn >= index).await;
+            let app = &apps[index];
+            turns.take(app, async move {
+                // A need in another unit may be failing over at the same time.
+                if self.record.abandons() && starter != Starter::Agent {
+                    needs::until_ready(&self.context, &fleet.app(app), apps).await;
+                }
                 let mut rollout = Box::pin(self.take_over_app(app, starter));
-                let result = tokio::select! {
+                tokio::select! {
                     biased;
                     result = &mut rollout => result,
-                    () = self.until_healthy(app), if !is_last => {
-                        pass_turn();
+                    () = self.until_healthy(app), if order.is_awaited(app) => {
+                        turns.end(app, true);
                         rollout.await
                     }
-                };
-                pass_turn();
-                result
-            }
+                }
+            })
         };
         join_all((0..apps.len()).map(start))
             .await

@@ -6,9 +6,7 @@ use domain_fleet::site::Site;
 use domain_fleet::unit::Unit;
 use domain_fleet::volume_copy::Role;
 use domain_protection::disposal::copies_at_risk;
-use domain_workloads::rollout::events::record_stops;
-use domain_workloads::rollout::grace::grace_period;
-use domain_workloads::rollout::step::Step;
+use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 
 use super::mover::Mover;
@@ -17,7 +15,9 @@ use crate::error::{Error, RolloutError};
 use crate::protection::record;
 use crate::protection::snapshot::log_leftover;
 use crate::protection::standby::loan;
-use crate::rollout::{Rollout, execute};
+use crate::rollout::execute;
+use crate::rollout::stop::stop_recorded;
+use crate::turns::Turns;
 use crate::volume::copies;
 use crate::{clock, image, store, workload};
 
@@ -63,9 +63,8 @@ impl Mover<'_> {
         self.record.check_lock(&site).map_err(Error::refused)?;
         self.lock(&site).await?;
         let locked = self.site().await?;
-        for (app, workload) in self.record.old_workloads(&locked) {
-            self.stop(&locked, app, workload).await?;
-        }
+        self.stop_all(&locked, &self.record.old_workloads(&locked))
+            .await?;
         copies::run_round(&fence, &round).await?;
         copies::clone(&fence, &self.record.copy, &round).await?;
         let site = self.site().await?;
@@ -92,37 +91,39 @@ impl Mover<'_> {
         Ok(())
     }
 
-    /// Records the stop as the step of a rollout, so that the agent may undo it. Then stops the workload, and detaches
-    /// its volumes, so that a manual start can't write to them.
-    pub(super) async fn stop(
+    /// Stops `workloads`. Each app stops once those that need it have stopped.
+    pub(super) async fn stop_all(
         &self,
         site: &Site,
-        app: &str,
-        workload: &Workload,
+        workloads: &[(&str, &Workload)],
     ) -> Result<(), Error> {
+        let order = site.fleet.start_order([&self.record.unit]).reversed();
+        let (turns, mut stops) = (Turns::new(&order), Vec::new());
+        for app in order.items() {
+            let stopping = async move {
+                for index in (0..workloads.len()).filter(|index| workloads[*index].0 == app) {
+                    self.stop(site, app, workloads[index].1).await?;
+                }
+                Ok(())
+            };
+            stops.push(turns.take_unless_failed(app, stopping).boxed());
+        }
+        join_all(stops).await.into_iter().flatten().collect()
+    }
+
+    /// Stops the workload, and detaches its volumes, so that a manual start can't write to them.
+    async fn stop(&self, site: &Site, app: &str, workload: &Workload) -> Result<(), Error> {
         let record = retry_transient(|| store::read_fleet(&self.context.cluster))
             .await?
             .app(app);
-        let (Some(spec), Some((_, seen))) = (
+        let (Some(_), Some((_, seen))) = (
             record.spec(),
             site.apps.iter().find(|(name, _)| name == app),
         ) else {
             return Ok(());
         };
-        let (name, grace) = (&workload.name, grace_period(spec, seen, workload));
-        let step = Step::Stop {
-            place: workload.place.clone(),
-            generation: workload.generation,
-            name: name.clone(),
-            grace,
-        };
-        let mut rollout_record = record.current_record();
-        record_stops(&mut rollout_record, &[step], seen, clock::now());
-        Rollout::new(&self.context, spec, &record)
-            .record(rollout_record)
-            .await?;
-        workload::stop(&self.fence(), name, grace).await?;
-        execute::detach_volumes(&self.fence(), name).await
+        stop_recorded(&self.fence(), &record, seen, workload).await?;
+        execute::detach_volumes(&self.fence(), &workload.name).await
     }
 
     pub(super) async fn activate(&mut self, mut checked: Option<Site>) -> Result<(), Error> {

@@ -191,7 +191,7 @@ async fn look(
     )
 }
 
-/// Describes the apps that have not passed, in the order of their creation. So the cause usually comes first.
+/// Describes the apps that have not passed, in the order of their start. So the cause usually comes first.
 async fn describe_failure(
     cluster: &Cluster,
     candidates: &[Candidate],

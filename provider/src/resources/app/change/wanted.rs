@@ -24,6 +24,7 @@ pub(super) fn for_create(
         imported: Vec::new(),
         declaration: state::declaration(&request.planned),
         waits: request.planned.attr("wait").as_bool().unwrap_or(true),
+        needs: declared(&request.config).needs(),
         agent_settings: super::super::model::agent_settings_with_secrets(&request.config),
     })
 }
@@ -43,6 +44,7 @@ pub(super) fn for_update(request: &UpdateRequest) -> Result<ApplyRequest, Diagno
         imported: import::imported_instances(&request.prior),
         declaration: state::declaration(&request.planned),
         waits: request.planned.attr("wait").as_bool().unwrap_or(true),
+        needs: declared(&request.config).needs(),
         agent_settings: super::super::model::agent_settings_with_secrets(&request.config),
     })
 }

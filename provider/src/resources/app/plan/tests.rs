@@ -115,6 +115,20 @@ fn a_change_of_timeouts_alone_leaves_the_cluster_alone() {
 }
 
 #[test]
+fn a_change_of_needs_publishes_a_revision_without_steps() {
+    let (mut state, mut seen) = applied();
+    let mut with_needs = config("app/v1", "1");
+    with_needs.set_attr("needs", Value::List(vec!["db".into()]));
+    let plan = planned(with_needs.clone(), &state, seen.write());
+    assert!(unknown(&plan).contains(&"revision"));
+    assert_eq!(plan.attr("rollout_steps"), &no_steps());
+
+    state.set_attr("needs", with_needs.attr("needs").clone());
+    seen.needs = Some(["db".to_owned()].into());
+    assert_eq!(unknown(&planned(with_needs, &state, seen.write())), [""; 0]);
+}
+
+#[test]
 fn drift_plans_an_update_with_the_same_image() {
     let (state, mut seen) = applied();
     seen.observation.workloads.clear();

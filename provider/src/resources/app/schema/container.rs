@@ -129,7 +129,7 @@ pub(super) fn mounts() -> Attribute {
     )
 }
 
-pub(super) fn stack() -> [Attribute; 2] {
+pub(super) fn stack() -> [Attribute; 3] {
     [
         Attribute::string("stack").optional().describe(
             "The name of the `homelab_stack` that the app belongs to. The app then has one replica on the stack's \
@@ -138,6 +138,10 @@ pub(super) fn stack() -> [Attribute; 2] {
         Attribute::list("aliases", Type::String).optional().validate(validate_no_nulls).describe(
             "Up to 32 additional host names for a `generic-exclusive` app in its stack, such as `db`. Changing them \
              doesn't start a rollout.",
+        ),
+        Attribute::list("needs", Type::String).optional().validate(validate_no_nulls).describe(
+            "The names of the apps that [start before this one and stop after it](../reference/apps.md#start-order), such as \
+             `[homelab_app.db.name]`. The reference also orders the apply, as `depends_on` does. A change restarts nothing.",
         ),
     ]
 }

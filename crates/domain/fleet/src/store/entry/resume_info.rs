@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use domain_spec::agent::AgentSettings;
+use domain_spec::app::declared::Needs;
 use domain_spec::app::{AppSpec, Volume};
 use domain_spec::image::login::Logins;
 use serde::{Deserialize, Serialize};
@@ -37,6 +38,9 @@ pub struct ResumeInfo {
     /// The settings of an agent app. They are not in the spec, so that a change of them starts no rollout.
     #[serde(default, skip_serializing_if = "AgentSettings::is_default")]
     pub agent_settings: AgentSettings,
+    /// The apps that start before this one. They are not in the spec, which older agents would then refuse.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub needs: Needs,
     /// The `server_fingerprint` of a member that the agent joins.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub server_fingerprint: Option<String>,

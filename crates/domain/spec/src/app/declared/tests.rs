@@ -320,6 +320,7 @@ fn unknown_values_cause_no_issues() {
         mounts: Given::Unknown,
         stack: Given::Unknown,
         aliases: Given::Unknown,
+        needs: Given::Unknown,
     };
     let alias = image(|image| image.alias = Given::Unknown);
     let whole_check = health(|health| health.check = Given::Unknown);

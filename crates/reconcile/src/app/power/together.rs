@@ -1,5 +1,7 @@
 //! Stops, starts or restarts several apps in the order of their needs. Independent apps don't wait for each other.
 
+use std::collections::BTreeMap;
+
 use domain_workloads::power::sequence::Sequence;
 use domain_workloads::power::{Action, Skipped, is_up};
 use futures_util::future::join_all;
@@ -8,12 +10,12 @@ use super::{plan, roll_out, run, skipped};
 use crate::context::Context;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
-use crate::protection;
 use crate::rollout::Rollout;
-use crate::rollout::stop::stop_recorded;
+use crate::rollout::stop::record_stop;
 use crate::snapshot::{Snapshot, read_basic};
 use crate::store::{self, run::with_heartbeat};
 use crate::turns::Turns;
+use crate::{protection, workload};
 
 /// The result for one app. `None` if the app was left alone, because an app before it has failed.
 pub type Outcome = Option<Result<Skipped, Error>>;
@@ -42,7 +44,7 @@ pub async fn run_all(
         });
         let pauses = join_all(pauses).await;
         let may_go_on = pauses.iter().all(|(_, one)| matches!(one, Some(Ok(_))));
-        let mut pauses = std::collections::BTreeMap::from_iter(pauses);
+        let mut pauses = BTreeMap::from_iter(pauses);
         let turns = &Turns::new(order);
         let runs = order.items().map(|app| {
             let paused = pauses.remove(app).flatten();
@@ -86,8 +88,9 @@ async fn pause(context: &Context, app: &str) -> Result<Paused, Error> {
     for workload in seen.workloads.iter().filter(|one| is_up(one)) {
         let record = super::published(context, app, entry.revision).await?;
         if let Some(spec) = record.spec() {
-            let rollout = Rollout::new(context, spec, &record);
-            stop_recorded(&rollout.fence(), &record, &seen, workload).await?;
+            let mut rollout = Rollout::new(context, spec, &record);
+            let grace = record_stop(&mut rollout, &record, &seen, workload).await?;
+            workload::stop(&rollout.fence(), &workload.name, grace).await?;
         }
     }
     let revision = entry.revision;

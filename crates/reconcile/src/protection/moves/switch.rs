@@ -15,8 +15,8 @@ use crate::error::{Error, RolloutError};
 use crate::protection::record;
 use crate::protection::snapshot::log_leftover;
 use crate::protection::standby::loan;
-use crate::rollout::execute;
-use crate::rollout::stop::stop_recorded;
+use crate::rollout::stop::record_stop;
+use crate::rollout::{Rollout, execute};
 use crate::turns::Turns;
 use crate::volume::copies;
 use crate::{clock, image, store, workload};
@@ -116,13 +116,15 @@ impl Mover<'_> {
         let record = retry_transient(|| store::read_fleet(&self.context.cluster))
             .await?
             .app(app);
-        let (Some(_), Some((_, seen))) = (
+        let (Some(spec), Some((_, seen))) = (
             record.spec(),
             site.apps.iter().find(|(name, _)| name == app),
         ) else {
             return Ok(());
         };
-        stop_recorded(&self.fence(), &record, seen, workload).await?;
+        let mut rollout = Rollout::new(&self.context, spec, &record);
+        let grace = record_stop(&mut rollout, &record, seen, workload).await?;
+        workload::stop(&self.fence(), &workload.name, grace).await?;
         execute::detach_volumes(&self.fence(), &workload.name).await
     }
 

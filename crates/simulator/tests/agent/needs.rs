@@ -1,7 +1,7 @@
 //! Tests the order that `needs` gives to starts and stops.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use domain_fleet::unit::Unit;
 use domain_spec::app::AppSpec;
@@ -81,23 +81,27 @@ async fn try_power(site: &Site, action: Action) -> Vec<(String, Outcome)> {
 
 async fn power(site: &Site, action: Action) {
     for (app, outcome) in try_power(site, action).await {
-        outcome.expect("a turn").expect(&app);
+        outcome.expect(&app).expect(&app);
     }
 }
 
-/// Makes each start and stop take ten seconds, and returns how many of them `work` has waited for.
+/// Makes each start and stop take four seconds, and returns how many of them `work` has waited for.
 async fn rounds(site: &Site, work: impl Future) -> u64 {
-    site.disturb(|_, line| {
-        if line.starts_with("PUT") && line.contains("/state") {
-            Fate::Late(seconds(10))
-        } else {
-            Fate::Answered
+    let count = Arc::new(AtomicU64::new(0));
+    let (counter, mut began) = (Arc::clone(&count), None::<Instant>);
+    site.disturb(move |who, line| {
+        if who != "apply" || !line.starts_with("PUT") || !line.contains("/state") {
+            return Fate::Answered;
         }
+        if began.is_none_or(|began| began.elapsed() >= seconds(3)) {
+            began = Some(Instant::now());
+            counter.fetch_add(1, Ordering::Relaxed);
+        }
+        Fate::Late(seconds(4))
     });
-    let began = Instant::now();
     work.await;
     site.disturb(|_, _| Fate::Answered);
-    began.elapsed().as_secs() / 10
+    count.load(Ordering::Relaxed)
 }
 
 /// Keeps the checks of `db` from passing, until the returned flag is set.
@@ -234,7 +238,8 @@ async fn a_move_follows_the_needs() {
     let site = with_needs(Protection::default()).await;
     let to = site.other_than(&site.member_of("db"));
     let moving = async { move_to(&site, feeds(), &to).await.expect("a move") };
-    assert_eq!(rounds(&site, moving).await, 4);
+    // Two rounds stop the apps, and two start them. In between, the deletions make sure that the old workloads are off.
+    assert_eq!(rounds(&site, moving).await, 5);
     assert_eq!(events(&site, &["web", "db"]), "-web -db +db +web");
 }
 

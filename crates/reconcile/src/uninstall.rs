@@ -125,15 +125,15 @@ pub async fn delete(context: &Context, leftovers: &Leftovers) -> Result<(), Erro
     for (project, name) in &leftovers.profiles {
         ignore_not_found(fence.send(profile::delete(project, name)).await)?;
     }
-    if let Some(name) = &leftovers.project {
-        ignore_not_found(fence.send(project::delete(name)).await)?;
-    }
     for volume in &leftovers.data {
         #[expect(
             clippy::disallowed_methods,
-            reason = "the user has passed --delete-data"
+            reason = "the user has passed --delete-data, or the volume belongs to a throw-away app"
         )]
         copies::delete(&fence, volume).await?;
+    }
+    if let Some(name) = &leftovers.project {
+        ignore_not_found(fence.send(project::delete(name)).await)?;
     }
     Ok(())
 }

@@ -111,7 +111,7 @@ async fn delete_rest(context: &Context) -> Result<(), Error> {
             .filter(|one| one.project == NAME)
             .map(|one| one.name)
             .collect(),
-        volumes: observe::stored::read(cluster).await?,
+        volumes: Vec::new(),
         images: images.map(|one| one.fingerprint).collect(),
         bridges: bridges
             .filter(|one| is_our_bridge(NAME, &one.name, &one.description))
@@ -122,7 +122,7 @@ async fn delete_rest(context: &Context) -> Result<(), Error> {
             .map(|name| (NAME.to_owned(), name))
             .collect(),
         project: Some(NAME.to_owned()),
-        data: Vec::new(),
+        data: observe::stored::read(cluster).await?,
     };
     uninstall::delete(context, &rest).await
 }

@@ -29,6 +29,7 @@ pub(super) struct Private {
     pub(super) spec: Option<AppSpec>,
     pub(super) observation: Observation,
     /// The rollout record.
+    #[serde(rename = "work")]
     pub(super) rollout_record: RolloutRecord,
     /// The time of the refresh or apply.
     pub(super) at: Moment,

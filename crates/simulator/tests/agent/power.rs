@@ -63,13 +63,12 @@ async fn exclusive_replicas_restart_in_place_and_in_turns() {
                 .filter_map(|one| reconcile::clock::parse(&one.started_at)),
         )
     };
-    let (before, began) = (starts(), tokio::time::Instant::now());
+    let before = starts();
     run(&site, Restart, "pair").await.expect("a restart");
     let after = starts();
+    // The second replica waits for the trial of the first, which takes a second without a check.
     assert!(
-        after[0] > before[0]
-            && after[1] > after[0]
-            && began.elapsed() >= 2 * db.health.min_healthy_time,
+        after[0] > before[0] && after[1].since(after[0]).as_secs() >= 1,
         "{before:?} {after:?}"
     );
     assert_eq!(site.describe("pair"), ["pair-0-g0 v1", "pair-1-g0 v1"]);

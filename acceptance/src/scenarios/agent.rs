@@ -41,7 +41,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "agent",
         needs: &[Need::Incus7],
         seconds: 110,
-        tier: Tier::Test,
+        tier: Tier::Scenarios,
         run: firewall::isolation,
     },
     Scenario {

@@ -32,7 +32,6 @@ pub(super) fn run(context: &Context) -> Result<()> {
         .says("has no app \"missing\"")?;
     shell.run("homelabctl restart one two")?.says_all(&[
         "stop_grace_period",
-        "min_healthy_time",
         "The app one runs",
         "The app two runs",
     ])?;

@@ -34,7 +34,7 @@ fn declared(web: &str, db: &str) -> String {
 }
 
 pub(super) fn run(context: &Context) -> Result<()> {
-    let (_registry, site) = site(context, "needs", 1, Incus::V7)?;
+    let (_registry, site) = site(context, "needs", 1, Incus::Os)?;
     let expect_log = |after: &str, expected| {
         site.wait_until_settled()?;
         let command = "echo $(cat /data/log); : >/data/log";

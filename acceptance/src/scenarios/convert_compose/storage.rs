@@ -40,6 +40,11 @@ pub(super) fn run(context: &Context) -> Result<()> {
     convert(context, workspace, &files, "")?
         .says("usual port")?
         .says_not("no longer shares")?;
+    // The converter doesn't read the image, so the apply asks about the VOLUME that the reader doesn't use.
+    let consent = r#"start_without = ["/var/lib/postgresql/data"]"#;
+    workspace.apply_fails_with(consent)?;
+    let aliases = r#"["reader"]"#;
+    site.edit(aliases, &format!("{aliases}\n  {consent}"))?;
     workspace.apply_to_empty_plan()?;
     for (app, script) in [
         ("shop-db", "test $(wc -c </dump.sql) = 2097152"),

@@ -164,7 +164,10 @@ impl Site {
             r#"server = "https://registry.example.net", protocol = "oci", alias = "postgres:17""#;
         replace(r#"reference = "postgres:17""#, stand_in)?;
         replace("https://registry.example.net", &self.registry.server())?;
-        replace("\"30s\"", "\"2s\"")?;
+        replace(
+            "healthy_deadline",
+            "min_healthy_time = \"2s\", healthy_deadline",
+        )?;
         replace("\"5m\"", "\"40s\"")?;
         replace("\"10m\"", "\"40s\"")?;
         Ok(text)

@@ -44,7 +44,9 @@ pub(super) fn podman(device: &Device, project: &Project) -> Result<()> {
 /// Returns what the converter and OpenTofu have printed.
 pub(super) fn homelab(context: &Context, lab: &Lab, project: &Project) -> Result<String> {
     context.programs.agent()?;
-    let mut workspace = context.workspace("contract")?;
+    // Strict mode would refuse the service that shows the loss of an unmounted VOLUME.
+    let provider = "provider \"homelab\" {\n  strict = false\n}\n".to_owned();
+    let mut workspace = context.workspace("contract")?.with_provider_block(provider);
     workspace.enter(lab);
     workspace.set_timeout(TIMEOUT);
     let mut printed = modules::write(&workspace, &context.programs.homelabctl()?, project)?;

@@ -31,21 +31,13 @@ pub(super) fn run(context: &Context) -> Result<()> {
             "--offline",
             ["secrets become variables", "Wrote typo.tf"],
         ),
-        (
-            "",
-            "",
-            ["has not read 1 of 1 images", "neither btrfs nor ZFS"],
-        ),
+        ("", "", ["has not read 1 of 1 images", "Wrote typo.tf"]),
         (
             "HOMELAB_ENDPOINTS=unix://$PWD/missing",
             "",
-            ["/missing", "If the pool is btrfs"],
+            ["/missing", "Wrote typo.tf"],
         ),
-        (
-            "",
-            "--offline",
-            ["has not read this one", "If the pool is btrfs"],
-        ),
+        ("", "--offline", ["has not read this one", "Wrote typo.tf"]),
     ] {
         workspace
             .shell(&format!(

@@ -111,7 +111,11 @@ pub(super) fn taken_over(context: &Context, release: &Release) -> Result<()> {
     workspace.write("main.tf", others)?;
     workspace.write("terraform.tfvars", "")?;
     workspace.apply()?.succeeded()?;
-    let left = observer.instances("default")?;
+    let mut left = observer.instances("default")?;
+    // A destroy keeps an imported instance as a stopped rescue instance.
+    left.retain(|one| {
+        one["config"]["user.homelab-ops.rescue-of"] != "pet" || one["status"] != "Stopped"
+    });
     ensure!(left.is_empty(), "instances are left: {left:#?}");
     let volumes = format!("/1.0/storage-pools/{POOL}/volumes/custom");
     let left = observer.list(&volumes)?;

@@ -80,6 +80,15 @@ pub(super) fn run(folder: &Path, tofu: &Path, replace: bool) -> Result<String> {
             }
             _ => passphrase::choose()?,
         };
+        // The user replaces a key because someone else may know it, or its passphrase.
+        if super::read(folder, KEY_FILE).is_ok_and(|file| passphrase.open_key(&file).is_ok()) {
+            return Err(format!(
+                "nothing was changed, because this passphrase opens the old key too. Choose another one. \
+                 If {} is set, unset it, or put the new passphrase there and the old key into {PASSPHRASE_VARIABLE}",
+                passphrase::VARIABLE
+            )
+            .into());
+        }
         write(NEW_KEY_FILE, &new.wrap(&passphrase))?;
     }
 

@@ -93,7 +93,7 @@ fn add_key(scaffold: &mut Scaffold) -> Result<String> {
     if Path::new(KEY_FILE).exists() {
         return Ok(format!("In each shell, run: {EXPORT}"));
     }
-    // Whoever has exported a passphrase for OpenTofu expects the next `tofu` command to work with it.
+    // If the user has exported a passphrase for OpenTofu, the next `tofu` command must work with it.
     let has_passphrase = secret::input::exported(PASSPHRASE_VARIABLE)
         .is_some_and(|text| !Passphrase::new(&text).is_key());
     let can_ask = io::stdin().is_terminal() && io::stderr().is_terminal();

@@ -243,7 +243,7 @@ fn announce(snapshot: &Snapshot, app: &str, action: Action, offers_agent: bool) 
         "Its last change has failed, and is no longer tried. The next plan shows it again."
             .to_owned()
     });
-    let times = describe_waits(snapshot, app, action);
+    let times = describe_stop_time(snapshot, app, action);
     let offer = if offers_agent && action == Action::Restart {
         " With --no-wait, the agent does the waiting."
     } else {
@@ -254,7 +254,7 @@ fn announce(snapshot: &Snapshot, app: &str, action: Action, offers_agent: bool) 
 }
 
 /// Says how long the app may take to stop. The sentence begins with a space.
-fn describe_waits(snapshot: &Snapshot, app: &str, action: Action) -> String {
+fn describe_stop_time(snapshot: &Snapshot, app: &str, action: Action) -> String {
     let (record, observation) = (snapshot.fleet.app(app), snapshot.app(app));
     let Some(spec) = record.spec() else {
         return String::new();

@@ -15,7 +15,7 @@ const KEY_LETTERS: usize = 43;
 /// The default of the `age` program, which takes 256 MiB. It is fixed, so that a slow machine opens a fast one's file.
 pub(crate) const WORK_FACTOR: u8 = 18;
 
-/// Nobody can guess a key, so it needs no slow derivation.
+/// A key is too long and random to guess, so it needs no slow derivation.
 pub(crate) const KEY_WORK_FACTOR: u8 = 2;
 
 /// A text that opens a file: one that a person has chosen, or a random key.

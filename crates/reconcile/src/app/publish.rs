@@ -67,7 +67,7 @@ struct Prepared {
     resolved: ResolvedSecrets,
     revision: u64,
     relocations: Relocations,
-    /// The workloads that somebody has edited directly in Incus, each with the config keys that mark it as outdated.
+    /// The workloads that a user has edited directly in Incus, each with the config keys that mark it as outdated.
     edited: Vec<(Workload, BTreeMap<String, String>)>,
     /// Whether the agent runs the rollout.
     is_for_agent: bool,

@@ -1,4 +1,4 @@
-//! Detects drift: declared settings of an app that somebody has changed directly in Incus. The spec hash on a workload
+//! Detects drift: declared settings of an app that a user has changed directly in Incus. The spec hash on a workload
 //! doesn't reveal such edits.
 
 use std::collections::{BTreeMap, BTreeSet};

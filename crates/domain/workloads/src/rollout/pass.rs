@@ -197,8 +197,8 @@ impl<'a> Pass<'a> {
             })
     }
 
-    /// Returns the time until the candidate's next check, the end of its trial or its deadline, whichever
-    /// is first.
+    /// Returns how long to wait for a candidate. The wait ends at its next check, at the end of its trial, or at its
+    /// deadline.
     fn next_check_in(&self, candidate: &Workload, healthy_by: Moment) -> Duration {
         let trial_time = self.trial_time(candidate);
         let healthy = self.probe(candidate) == Some(&Probe::Healthy);

@@ -42,7 +42,7 @@ async fn run_one(
     if context.deadline.is_expired() {
         return Err(Error::refused("the command was stopped".to_owned()));
     }
-    // Somebody may have moved the unit, or declared its member, since the user has read the plan.
+    // Another process may have moved the unit, or declared its member, since the user read the plan.
     let current = read(&context.cluster, Some(&way.request.unit)).await?;
     let Some(current) = current.into_iter().find(|one| one.request == way.request) else {
         return Err(Error::refused(

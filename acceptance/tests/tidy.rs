@@ -68,7 +68,7 @@ const CRATES: [(&str, &[&str]); 16] = [
 
 /// The modules of `reconcile`, floor by floor from the bottom. Each may import only those before it.
 const FLOORS: [&str; 6] = [
-    "error clock turns cluster context store",
+    "error clock sequencer cluster context store",
     "observe admission tombstone devices logs volume image service snapshot",
     "workload network_lease networking hosts health needs stack_app joiner preflight rollout",
     "protection operation",

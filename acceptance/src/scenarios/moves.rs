@@ -2,6 +2,7 @@
 
 mod aborts;
 pub(crate) mod database;
+mod edited_file;
 mod hardware;
 mod space;
 mod spreading;
@@ -31,6 +32,15 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 60,
         tier: Tier::Scenarios,
         run: hardware::run,
+    },
+    Scenario {
+        name: "an_edited_file_moves_with_its_app",
+        proves: "An app has saved its settings into one of its `files`. It has them after each move, and no old instance stays.",
+        group: "moves",
+        needs: &[Need::Incus7],
+        seconds: 40,
+        tier: Tier::Scenarios,
+        run: edited_file::run,
     },
     Scenario {
         name: "an_app_moves_back_and_forth_on_pools_with_room_for_two_copies",

@@ -1,5 +1,7 @@
 //! Waits until the `needs` of an app answer, after a boot or a failover. `domain_workloads::needs` has the rules.
 
+use core::time::Duration;
+
 use domain_fleet::observation::Probe;
 use domain_spec::app::Extension;
 use domain_workloads::needs::{self, PATIENCE};
@@ -46,18 +48,24 @@ pub(crate) fn until_ready<'a>(
             if left.is_empty() {
                 return;
             }
-            sleep(PROBE_INTERVAL).await;
+            sleep(poll_interval(snapshot.listing.latency).max(PROBE_INTERVAL)).await;
         }
     })
 }
 
+/// Returns the pause between two reads of a starting app. It grows while Incus is slow, to leave it time for the start.
+pub(crate) fn poll_interval(latency: Duration) -> Duration {
+    (latency * 2).clamp(PROBE_INTERVAL / 4, PROBE_INTERVAL * 5)
+}
+
 /// Whether `app` is on its way up. Runs its health check, because after a boot nothing else has run it yet.
 async fn is_starting(context: &Context, snapshot: &Snapshot, app: &str) -> bool {
-    let (cluster, record, seen) = (&context.cluster, snapshot.fleet.app(app), snapshot.app(app));
+    let (cluster, record, observation) =
+        (&context.cluster, snapshot.fleet.app(app), snapshot.app(app));
     let Some(spec) = record.spec() else {
         return false;
     };
-    if needs::is_about_to_start(&record, &seen) {
+    if needs::is_about_to_start(&record, &observation) {
         return needs::is_failing_over(&snapshot.fleet, app);
     }
     let server = cluster.server().await;
@@ -67,15 +75,15 @@ async fn is_starting(context: &Context, snapshot: &Snapshot, app: &str) -> bool 
             .iter()
             .any(|one| one == Extension::PORT_FORWARD.name)
     });
-    let (check, is_inside) = needs::check(spec, &seen, has_port_forward);
+    let (check, is_inside) = needs::check(spec, &observation, has_port_forward);
     let secrets = record.secrets().cloned().unwrap_or_default();
-    let running = Vec::from_iter(needs::running(&seen));
+    let running = Vec::from_iter(needs::running(&observation));
     for workload in &running {
         let start = clock::parse(&workload.started_at);
         if needs::has_passed(workload) || start.is_none_or(|at| snapshot.at.since(at) >= PATIENCE) {
             return false;
         }
-        let target = ProbeTarget::new(spec, workload, &seen);
+        let target = ProbeTarget::new(spec, workload, &observation);
         let target = if is_inside { target.inside() } else { target };
         let probe = health::probe(cluster, context.dialer(), &target, &check, &secrets).await;
         if probe == Some(Probe::Healthy) {

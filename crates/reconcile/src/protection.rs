@@ -14,6 +14,7 @@ pub mod freeze;
 pub mod import;
 pub(crate) mod lifecycle;
 pub mod moves;
+mod old_workload;
 pub(crate) mod record;
 pub mod rescue;
 mod restic;

@@ -185,6 +185,14 @@ impl<'a> Rollout<'a> {
                 .await;
         }
         let outcome = result?;
+        // Ignore a failure, because the next rollout tries again.
+        for editor in domain_workloads::edited_files::spent(&outcome.observation) {
+            let _ = Box::pin(crate::workload::delete_and_verify(
+                &self.fence(),
+                &editor.name,
+            ))
+            .await;
+        }
         if self.scope == Scope::Declared && self.may_have_left_bridge() {
             service::bridge::delete(self.cluster(), &self.spec.name).await;
         }

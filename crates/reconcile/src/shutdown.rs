@@ -22,9 +22,9 @@ use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::protection::{autostart, freeze};
+use crate::sequencer::Sequencer;
 use crate::snapshot::{Snapshot, read_basic};
 use crate::store::{history, note};
-use crate::turns::Turns;
 use crate::workload::{start, stop};
 use crate::{job, needs};
 
@@ -50,11 +50,11 @@ pub async fn prepare(context: &Context) -> Result<Vec<String>, Error> {
                 tracing::debug!("{error}");
             }
         }
-        let turns = Turns::new(&plan.order);
+        let sequencer = Sequencer::new(&plan.order);
         let units = plan
             .stops
             .iter()
-            .map(|(unit, stops)| stop_unit(context, &turns, unit, stops));
+            .map(|(unit, stops)| stop_unit(context, &sequencer, unit, stops));
         faults.extend(join_all(units).await.concat());
         if let Err(error) = mark(context, record).await {
             faults.push(format!(
@@ -87,12 +87,12 @@ async fn read_plan(context: &Context) -> Result<Plan, Error> {
 /// Stops each app of a unit in its turn. Takes the unit's freeze lock once, because its apps would wait for each other's.
 async fn stop_unit(
     context: &Context,
-    turns: &Turns<'_>,
+    sequencer: &Sequencer<'_>,
     unit: &Unit,
     stops: &UnitStops,
 ) -> Vec<String> {
     let apps = join_all(stops.apps.iter().map(|(app, stops)| {
-        turns.take(
+        sequencer.run(
             app,
             join_all(stops.iter().map(|one| stop_workload(context, one))),
         )
@@ -147,9 +147,9 @@ pub async fn cancel(context: &Context) -> Result<bool, Error> {
     // Write the marks first, so that the agent retries a workload that fails to start here.
     let marked = autostart::set(context, &shutdown::marks(record, &view)).await;
     let (order, stopped) = (start_order(&view), record.stopped(&view));
-    let turns = Turns::new(&order);
+    let sequencer = Sequencer::new(&order);
     let starts = order.items().map(|app| {
-        turns.take(app, async {
+        sequencer.run(app, async {
             let mut result = Ok(());
             let workloads = view.apps[app.as_str()].workloads.iter();
             for workload in workloads.filter(|one| stopped.contains(one)) {

@@ -10,8 +10,8 @@ use futures_util::future::join_all;
 use reconcile::context::Context;
 use reconcile::protection::moves::Activity;
 use reconcile::protection::{catalog, restore};
+use reconcile::sequencer::Sequencer;
 use reconcile::store;
-use reconcile::turns::Turns;
 use tokio::sync::Semaphore;
 
 use super::{Restore, execute};
@@ -45,7 +45,7 @@ pub(super) async fn run(args: &Restore) -> Result<String> {
     text::confirm(all::NAME, args.yes)?;
     let fleet = store::read_fleet(&context.cluster).await?;
     let order = fleet.order_of_units(planned.keys().cloned().collect());
-    let (turns, slots) = (Turns::new(&order), Semaphore::new(AT_A_TIME));
+    let (sequencer, slots) = (Sequencer::new(&order), Semaphore::new(AT_A_TIME));
     let (failures, steps) = (
         RefCell::new(failures),
         Steps::begin("Restoring the backups"),
@@ -69,7 +69,7 @@ pub(super) async fn run(args: &Restore) -> Result<String> {
                 text::print(restored.map(|()| format!("The {unit} has the data of {point}.")))
             })
         };
-        turns.take(unit, restoring).await
+        sequencer.run(unit, restoring).await
     });
     join_all(restores)
         .await

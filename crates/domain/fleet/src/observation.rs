@@ -268,6 +268,9 @@ pub struct Observation {
     /// The stopped instances that keep the root disks of replaced workloads.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub rescues: BTreeSet<String>,
+    /// The rescues that only keep edited files until the next workload has them, oldest first.
+    #[serde(skip)]
+    pub editors: BTreeSet<edits::Editor>,
     /// The member from which Incus has evacuated a workload, by workload.
     #[serde(skip)]
     pub evacuated: BTreeMap<String, String>,

@@ -18,6 +18,7 @@ pub mod import;
 pub mod lost;
 pub mod moves;
 pub mod network_lease;
+pub mod old_workload;
 pub mod readiness;
 pub mod recovery;
 pub mod report;

@@ -1,9 +1,10 @@
 //! Decides whether an app's own edits to a declared file carry over to the next generation. Each generation has its own
 //! copy of the file on its root disk, so a rollout would otherwise lose them.
 
-use domain_fleet::observation::{Observation, Workload};
+use domain_fleet::observation::Observation;
+use domain_fleet::observation::edits::Editor;
 use domain_spec::app::secret::SecretMap;
-use domain_spec::app::{AppSpec, AppType, Kind};
+use domain_spec::app::{AppSpec, AppType, File, Kind};
 
 use crate::render::Target;
 use crate::render::files::stored_paths;
@@ -34,23 +35,32 @@ impl Editable {
     }
 }
 
-/// Returns the files of `before` that the app may have edited. Only an exclusive app in a container has any. An app
-/// that keeps its root disk has none, because it gets no new generations.
+/// Whether the app may edit one of its files. Only an exclusive app in a container may. One that keeps its root disk
+/// doesn't count, because it gets no new generations.
+pub fn has_editable(spec: &AppSpec) -> bool {
+    spec.r#type == AppType::GenericExclusive
+        && spec.workload.kind == Kind::Container
+        && !spec.keeps_root_disk()
+        && spec.files.values().any(is_editable)
+}
+
+/// A file with `reload` doesn't count, because an interrupted reload leaves content that would look like an edit.
+fn is_editable(file: &File) -> bool {
+    !file.write_once && file.reload.is_none()
+}
+
+/// Returns the files of `before` that the app may have edited.
 pub fn editable(
     (before, old_secrets): (&AppSpec, &SecretMap),
     (spec, secrets): (&AppSpec, &SecretMap),
     target: &Target,
 ) -> Vec<Editable> {
-    if before.r#type != AppType::GenericExclusive
-        || before.workload.kind != Kind::Container
-        || before.keeps_root_disk()
-    {
+    if !has_editable(before) {
         return Vec::new();
     }
     let next = Vec::from_iter(spec.files.iter().zip(stored_paths(spec, target)));
     let files = before.files.iter().zip(stored_paths(before, target));
-    // Skip files with `reload` too, because an interrupted reload leaves content that would look like an edit.
-    let files = files.filter(|((_, file), _)| !file.write_once && file.reload.is_none());
+    let files = files.filter(|((_, file), _)| is_editable(file));
     files
         .filter_map(|((path, file), stored)| {
             let next = next.iter().find(|((other, _), _)| *other == path);
@@ -66,18 +76,30 @@ pub fn editable(
         .collect()
 }
 
-/// Returns the workloads that may have edited files: those created from `before` that have run. The newest workload of
-/// each replica comes first.
-pub fn editors<'a>(
-    before: &AppSpec,
-    observation: &'a Observation,
-) -> impl Iterator<Item = &'a Workload> {
+/// Returns the instances that may have edited files, the newest first: the workloads of `before` that have run, and
+/// then those that a move has left for their successors.
+pub fn editors(before: &AppSpec, observation: &Observation) -> Vec<Editor> {
     let hash = before.hash();
-    observation.workloads.iter().rev().filter(move |workload| {
+    let workloads = observation.workloads.iter().rev().filter(|workload| {
         // Compare only the prefix, because the hash of a workload that was edited in Incus has a marker appended.
         workload.spec.starts_with(&hash)
             && workload.ever_started
             && workload.status.is_reachable()
             && !observation.adopted.contains(&workload.name)
-    })
+    });
+    let rescues = observation.editors.iter().rev().cloned();
+    workloads.map(Editor::of_workload).chain(rescues).collect()
+}
+
+/// Returns the rescues whose edited files a later workload has got. Call this only after a rollout has succeeded,
+/// because a rollback would delete that workload.
+pub fn spent(observation: &Observation) -> Vec<&Editor> {
+    let is_spent = |editor: &&Editor| {
+        observation.workloads.iter().any(|workload| {
+            workload.place == editor.place
+                && workload.generation > editor.generation
+                && workload.ever_started
+        })
+    };
+    observation.editors.iter().filter(is_spent).collect()
 }

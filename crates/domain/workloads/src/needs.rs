@@ -21,10 +21,13 @@ pub fn is_about_to_start(record: &AppRecord, observation: &Observation) -> bool 
 /// Returns the needs that don't run, but are likely to run soon: their member has booted or is away, or they are moving.
 pub fn returning<'a>(record: &'a AppRecord, view: &FleetView<'a>) -> Vec<&'a str> {
     let is_returning = |(name, need): &(&str, &AppRecord)| {
-        view.apps.get(name).is_some_and(|seen| {
-            is_about_to_start(need, seen)
-                && (!seen.missed_autostart.is_empty()
-                    || seen.workloads.iter().any(|one| !one.status.is_reachable())
+        view.apps.get(name).is_some_and(|observation| {
+            is_about_to_start(need, observation)
+                && (!observation.missed_autostart.is_empty()
+                    || observation
+                        .workloads
+                        .iter()
+                        .any(|one| !one.status.is_reachable())
                     || view.fleet.moves.contains_key(&view.fleet.unit_of(name)))
         })
     };

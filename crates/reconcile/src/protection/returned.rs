@@ -1,21 +1,20 @@
-//! Cleans up on a member that has returned after a failover: deletes the old workloads, and keeps their data.
-
-use core::time::Duration;
+//! Cleans up on a member that has returned after a failover: removes the old workloads, and keeps their data.
 
 use domain_fleet::observation::{Observation, Power};
 use domain_fleet::store::Progress;
 use domain_fleet::store::history::EventKind;
 use domain_fleet::unit::Unit;
+use domain_protection::old_workload::Successor;
 use domain_workloads::service::routes;
 
-use super::record;
+use super::{old_workload, record};
 use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::error::Error;
 use crate::protection::moves;
 use crate::store::history;
 use crate::volume::copies;
-use crate::{observe, service, workload};
+use crate::{observe, service};
 
 pub(crate) async fn run(context: &Context, unit: &Unit) -> Result<(), Error> {
     let (cluster, fence) = (&context.cluster, &Fence::new(context));
@@ -26,14 +25,13 @@ pub(crate) async fn run(context: &Context, unit: &Unit) -> Result<(), Error> {
         .map(|record| Vec::from_iter(record.returned(&site.members).cloned()));
     for stale in returned.unwrap_or_default() {
         let event = |kind, text: String| context.author().event(kind, unit.to_string(), text);
-        for instance in &observe::list(cluster).await?.instances {
-            if !stale
-                .workloads
-                .values()
-                .any(|names| names.contains(&instance.name))
-            {
+        let listing = observe::list(cluster).await?;
+        for instance in &listing.instances {
+            let mut apps = stale.workloads.iter();
+            let owner = apps.find(|(_, names)| names.contains(&instance.name));
+            let Some((app, _)) = owner else {
                 continue;
-            }
+            };
             if instance.power == Power::Running {
                 let text = format!(
                     "its old workload {} was running on {} after the failover",
@@ -46,19 +44,17 @@ pub(crate) async fn run(context: &Context, unit: &Unit) -> Result<(), Error> {
                 )
                 .await;
             }
-            workload::delete(fence, &instance.name, Duration::ZERO).await?;
-        }
-        // A delete whose response was lost is treated as successful, so check that the workloads are really gone.
-        if observe::has_any(
-            cluster,
-            &Vec::from_iter(stale.workloads.values().flatten().cloned()),
-        )
-        .await?
-        {
-            return Err(Error::refused(format!(
-                "an old workload still exists on {}",
-                stale.member
-            )));
+            let record = &site.fleet.app(app);
+            let observation = &listing.of_app(app, &record.rollout_record);
+            let (app, name) = ((app.as_str(), record), &instance.name);
+            Box::pin(old_workload::remove(
+                fence,
+                app,
+                observation,
+                name,
+                Successor::Exists,
+            ))
+            .await?;
         }
         for app in stale.workloads.keys() {
             if site.fleet.app(app).progress() == Progress::Gone {

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use domain_fleet::observation::edits::Editor;
 use domain_fleet::store::AppRecord;
+use domain_spec::app::AppSpec;
 use domain_spec::app::file::MAX_FILE_BYTES;
 use domain_spec::app::secret::Secrets;
-use domain_spec::app::{AppSpec, AppType};
-use domain_workloads::edited_files::{Editable, editable, editors};
+use domain_workloads::edited_files::{Editable, editable, editors, has_editable};
 use domain_workloads::render::Target;
 use incus::file::{self, Content};
 
@@ -42,23 +43,37 @@ pub(crate) async fn edited_workloads(
     record: &AppRecord,
 ) -> Result<BTreeSet<String>, Error> {
     let mut names = BTreeSet::new();
-    if spec.files.is_empty() || spec.r#type != AppType::GenericExclusive {
+    if !has_editable(spec) {
         return Ok(names);
     }
-    let target = Target::new(spec, &*facts::known(cluster).await?);
-    let seen = observe::list(cluster)
+    let observation = observe::list(cluster)
         .await?
         .of_app(&spec.name, &record.rollout_record);
-    let secrets = record.secrets_of(spec).cloned().unwrap_or_default();
-    for workload in editors(spec, &seen) {
-        let secrets = secrets.for_place(&workload.place);
-        for file in editable((spec, &secrets), (spec, &secrets), &target) {
-            if read(cluster, &workload.name, &file).await?.is_some() {
-                names.insert(workload.name.clone());
-            }
+    for editor in editors(spec, &observation) {
+        if has_edits(cluster, (spec, record), &editor).await? {
+            names.insert(editor.name);
         }
     }
     Ok(names)
+}
+
+/// Whether the app has edited one of the files of `spec` in that instance.
+pub(crate) async fn has_edits(
+    cluster: &Cluster,
+    (spec, record): (&AppSpec, &AppRecord),
+    editor: &Editor,
+) -> Result<bool, Error> {
+    let target = Target::new(spec, &*facts::known(cluster).await?);
+    let secrets = record
+        .secrets_of(spec)
+        .map(|all| all.for_place(&editor.place));
+    let secrets = secrets.unwrap_or_default();
+    for file in editable((spec, &secrets), (spec, &secrets), &target) {
+        if read(cluster, &editor.name, &file).await?.is_some() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Returns the path of each edited file that a change to `spec` would overwrite. `secrets` is `None` if they don't
@@ -73,18 +88,18 @@ pub async fn overwritten(
         return Ok(Vec::new());
     };
     let target = Target::new(spec, &*facts::known(cluster).await?);
-    let seen = observe::list(cluster)
+    let observation = observe::list(cluster)
         .await?
         .of_app(&spec.name, &record.rollout_record);
     let old_secrets = record.secrets_of(before).cloned().unwrap_or_default();
     let mut paths = Vec::new();
-    for workload in editors(before, &seen) {
+    for editor in editors(before, &observation) {
         let [old, new] = [&old_secrets, secrets.unwrap_or(&old_secrets)]
-            .map(|secrets| secrets.for_place(&workload.place));
+            .map(|secrets| secrets.for_place(&editor.place));
         for file in editable((before, &old), (spec, &new), &target) {
             if file.carried_to().is_none()
                 && !paths.contains(&file.path)
-                && read(cluster, &workload.name, &file).await?.is_some()
+                && read(cluster, &editor.name, &file).await?.is_some()
             {
                 paths.push(file.path);
             }

@@ -5,6 +5,7 @@ mod autostart;
 mod backups;
 mod blockers;
 mod changes;
+mod edited_files;
 mod failover;
 mod homes;
 mod last_holders;

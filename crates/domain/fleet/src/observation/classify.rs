@@ -15,6 +15,7 @@ use super::{
     Dispute, LAST_POWER, ListedInstance, Member, MemberStatus, Observation, Power, Status, UUID,
     Workload,
 };
+use crate::observation::edits::Editor;
 use crate::observation::marks::{self, ANNOUNCED};
 use crate::root_disk::kept::KeptWorkload;
 use crate::store::rollout_record::{RolloutRecord, WorkloadRecord};
@@ -40,6 +41,7 @@ pub(super) fn of_app(
             .is_some_and(|of| of == app)
         {
             observation.rescues.insert(instance.name.clone());
+            observation.editors.extend(Editor::of_rescue(instance));
             continue;
         }
         match workload(app, instance, members, &recorded) {

@@ -4,11 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use domain_spec::app::device::{Device, Devices, MOUNT_PREFIX};
+use domain_spec::app::place::Place;
 use domain_spec::app::root_disk::RESTART_HASH;
 use domain_spec::app::secret::Secrets;
 use domain_spec::app::{AppSpec, AppType, key};
 
-use super::{Observation, Workload};
+use super::{ListedInstance, Observation, Workload};
 use crate::report::Finding;
 
 type Config = BTreeMap<String, String>;
@@ -28,6 +29,40 @@ pub struct Edits {
     has_disk: bool,
     /// Whether a workload that keeps its root disk must restart for the repair.
     needs_restart: bool,
+}
+
+/// An instance in which the app may have edited one of its `files`.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Editor {
+    pub generation: u64,
+    pub place: Place,
+    pub name: String,
+}
+
+impl Editor {
+    pub fn of_workload(workload: &Workload) -> Self {
+        Self {
+            generation: workload.generation,
+            place: workload.place.clone(),
+            name: workload.name.clone(),
+        }
+    }
+
+    pub(super) fn of_rescue(instance: &ListedInstance) -> Option<Self> {
+        let value = instance.config.as_ref()?.get(key::EDITS_OF)?;
+        let (place, generation) = serde_json::from_str(value).ok()?;
+        Some(Self {
+            generation,
+            place,
+            name: instance.name.clone(),
+        })
+    }
+
+    /// Returns the config key that marks a rescue as this editor.
+    pub fn key(&self) -> (String, String) {
+        let value = serde_json::json!([self.place, self.generation]);
+        (key::EDITS_OF.to_owned(), value.to_string())
+    }
 }
 
 /// The prefixes of the keys in `workload.config` whose values are passed to a workload unchanged.

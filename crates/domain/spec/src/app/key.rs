@@ -34,3 +34,5 @@ pub const RELEASED: &str = "user.homelab-ops.released";
 pub const ADOPTED: &str = "user.homelab-ops.adopted";
 /// On a stopped instance that keeps the root disk of a replaced workload: the name of that workload's app.
 pub const RESCUE_OF: &str = "user.homelab-ops.rescue-of";
+/// On a rescue instance that only keeps edited files until the next workload has them: its former place and generation.
+pub const EDITS_OF: &str = "user.homelab-ops.edits-of";

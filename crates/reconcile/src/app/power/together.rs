@@ -12,9 +12,9 @@ use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::rollout::Rollout;
 use crate::rollout::stop::record_stop;
+use crate::sequencer::Sequencer;
 use crate::snapshot::{Snapshot, read_basic};
 use crate::store::{self, run::with_heartbeat};
-use crate::turns::Turns;
 use crate::{protection, workload};
 
 /// The result for one app. `None` if the app was left alone, because an app before it has failed.
@@ -34,18 +34,18 @@ pub async fn run_all(
     on_begin: &dyn Fn(&str, Action),
 ) -> Vec<(String, Outcome)> {
     let work = async {
-        let turns = Turns::new(clients);
+        let sequencer = Sequencer::new(clients);
         let pauses = clients.items().map(async |app| {
             let pausing = async {
                 on_begin(app, Action::Stop);
                 Box::pin(pause(context, app)).await
             };
-            (app, turns.take_unless_failed(app, pausing).await)
+            (app, sequencer.run_unless_failed(app, pausing).await)
         });
         let pauses = join_all(pauses).await;
         let may_go_on = pauses.iter().all(|(_, one)| matches!(one, Some(Ok(_))));
         let mut pauses = BTreeMap::from_iter(pauses);
-        let turns = &Turns::new(order);
+        let sequencer = &Sequencer::new(order);
         let runs = order.items().map(|app| {
             let paused = pauses.remove(app).flatten();
             async move {
@@ -56,16 +56,16 @@ pub async fn run_all(
                             on_begin(app, Action::Start);
                             Box::pin(resume(context, app, paused)).await
                         };
-                        Some(turns.take(app, resuming).await)
+                        Some(sequencer.run(app, resuming).await)
                     }
-                    Some(Err(error)) => Some(turns.take(app, async { Err(error) }).await),
-                    None if !may_go_on => turns.take(app, async { None }).await,
+                    Some(Err(error)) => Some(sequencer.run(app, async { Err(error) }).await),
+                    None if !may_go_on => sequencer.run(app, async { None }).await,
                     None => {
                         let running = async {
                             on_begin(app, action);
                             Box::pin(run(context, app, action)).await
                         };
-                        turns.take_unless_failed(app, running).await
+                        sequencer.run_unless_failed(app, running).await
                     }
                 };
                 (app.clone(), outcome)

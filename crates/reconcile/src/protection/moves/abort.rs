@@ -10,13 +10,13 @@ use futures_util::FutureExt as _;
 
 use super::mover::Mover;
 use super::{OnProgress, ignore_rollback, observe};
+use crate::clock;
 use crate::cluster::Cluster;
 use crate::context::{self, Context};
 use crate::error::Error;
-use crate::protection::record;
+use crate::protection::{old_workload, record};
 use crate::store::run;
 use crate::volume::copies;
-use crate::{clock, workload};
 
 /// An unfinished move, with its record updated for a takeover by the CLI.
 pub struct Unfinished {
@@ -87,8 +87,8 @@ impl Mover<'_> {
             })
             .await?;
         }
-        for (_, workload) in abort.old_workloads(&site) {
-            workload::delete_and_verify(&fence, &workload.name).await?;
+        for (app, workload) in abort.old_workloads(&site) {
+            old_workload::remove_before_start(&fence, &site, (app, &workload.name)).await?;
         }
         for rename in abort.rescues(&site) {
             copies::rename(&fence, &rename).await?;

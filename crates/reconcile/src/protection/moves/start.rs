@@ -22,11 +22,8 @@ use crate::error::{Error, StoreError};
 use crate::observe::facts;
 use crate::protection::moves::RolloutError;
 use crate::rollout::resume::resume_with_known_facts;
-use crate::turns::Turns;
+use crate::sequencer::Sequencer;
 use crate::{needs, observe, store};
-
-/// The longest polling interval for a starting app, so that one slow list request doesn't delay the next app for long.
-const MAX_PAUSE: Duration = PROBE_INTERVAL.saturating_mul(5);
 
 /// The maximum age of the cached pools, networks and profiles that the rollouts of a move use.
 const MAX_FACTS_AGE: Duration = Duration::from_secs(10);
@@ -72,10 +69,13 @@ impl Mover<'_> {
         // The units of one failover share these facts. After an error, each rollout reads them again.
         facts::refresh(cluster, MAX_FACTS_AGE).await;
         let order = &fleet.start_order([&self.record.unit]);
-        let (turns, apps) = (&Turns::new(order), &Vec::from_iter(order.items().cloned()));
+        let (sequencer, apps) = (
+            &Sequencer::new(order),
+            &Vec::from_iter(order.items().cloned()),
+        );
         let start = |index: usize| {
             let app = &apps[index];
-            turns.take(app, async move {
+            sequencer.run(app, async move {
                 // A need in another unit may be failing over at the same time.
                 if self.record.abandons() && starter != Starter::Agent {
                     needs::until_ready(&self.context, &fleet.app(app), apps).await;
@@ -85,7 +85,7 @@ impl Mover<'_> {
                     biased;
                     result = &mut rollout => result,
                     () = self.until_healthy(app), if order.is_awaited(app) => {
-                        turns.end(app, true);
+                        sequencer.end(app, true);
                         rollout.await
                     }
                 }
@@ -171,12 +171,11 @@ impl Mover<'_> {
             {
                 return;
             }
-            // Poll faster, because the next app is waiting and the health check has its own interval already.
-            if workloads.iter().any(|one| one.status == Status::Running) {
-                pause = PROBE_INTERVAL / 4;
+            // Poll faster once it runs, because the next app is waiting and the health check has its own interval already.
+            pause = needs::poll_interval(listing.latency);
+            if workloads.iter().all(|one| one.status != Status::Running) {
+                pause = pause.max(PROBE_INTERVAL);
             }
-            // Poll less often if Incus is slow, to leave it time for the rollout.
-            pause = (listing.latency * 2).clamp(pause, MAX_PAUSE);
             starts.extend(workloads.into_iter().map(|one| one.started_at));
         }
     }

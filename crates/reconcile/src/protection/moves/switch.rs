@@ -12,12 +12,12 @@ use futures_util::future::join_all;
 use super::mover::Mover;
 use crate::context::retry::{RetryBudget, retry_transient};
 use crate::error::{Error, RolloutError};
-use crate::protection::record;
 use crate::protection::snapshot::log_leftover;
 use crate::protection::standby::loan;
+use crate::protection::{old_workload, record};
 use crate::rollout::stop::record_stop;
 use crate::rollout::{Rollout, execute};
-use crate::turns::Turns;
+use crate::sequencer::Sequencer;
 use crate::volume::copies;
 use crate::{clock, image, store, workload};
 
@@ -98,7 +98,7 @@ impl Mover<'_> {
         workloads: &[(&str, &Workload)],
     ) -> Result<(), Error> {
         let order = site.fleet.start_order([&self.record.unit]).reversed();
-        let (turns, mut stops) = (Turns::new(&order), Vec::new());
+        let (sequencer, mut stops) = (Sequencer::new(&order), Vec::new());
         for app in order.items() {
             let stopping = async move {
                 for index in (0..workloads.len()).filter(|index| workloads[*index].0 == app) {
@@ -106,7 +106,7 @@ impl Mover<'_> {
                 }
                 Ok(())
             };
-            stops.push(turns.take_unless_failed(app, stopping).boxed());
+            stops.push(sequencer.run_unless_failed(app, stopping).boxed());
         }
         join_all(stops).await.into_iter().flatten().collect()
     }
@@ -167,10 +167,10 @@ impl Mover<'_> {
         self.record_switch(&site).await?;
         let mut old = self.record.old_workloads(&site);
         old.retain(|_| !self.record.abandons());
-        let deletions = Vec::from_iter(
-            old.iter()
-                .map(|(_, one)| workload::delete_and_verify(&fence, &one.name)),
-        );
+        let deletions =
+            Vec::from_iter(old.iter().map(|(app, one)| {
+                old_workload::remove_before_start(&fence, &site, (app, &one.name))
+            }));
         let renaming = async {
             for renames in self.record.renames(&site) {
                 let rename = |one| copies::rename(&fence, one);

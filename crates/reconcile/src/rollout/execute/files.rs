@@ -49,7 +49,8 @@ pub(super) async fn with_edits(
         return Ok(files);
     };
     let Some(predecessor) = editors(before, template.observation)
-        .find(|workload| workload.place == *place && workload.name != name)
+        .into_iter()
+        .find(|editor| editor.place == *place && editor.name != name)
     else {
         return Ok(files);
     };

@@ -29,7 +29,7 @@ pub(super) async fn fill(
     let Some(before) = template.last_good.filter(|_| can_fill) else {
         return Ok(());
     };
-    let mut earlier = editors(before, template.observation);
+    let mut earlier = editors(before, template.observation).into_iter();
     let Some(old) = earlier.find(|one| one.place == *place && one.name != name) else {
         return Ok(());
     };

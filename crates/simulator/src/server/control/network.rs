@@ -47,4 +47,13 @@ impl Control {
             .get(path)?;
         Some(String::from_utf8_lossy(&file.content).into_owned())
     }
+
+    /// Overwrites a file in an instance of the default project, as its program would. Returns whether the file exists.
+    pub fn edit_file(&self, instance: &str, path: &str, text: &str) -> bool {
+        let mut state = self.0.state();
+        let instance = state.instances.get_mut(&key("default", instance));
+        let file = instance.and_then(|instance| instance.files.get_mut(path));
+        file.map(|file| file.content = text.to_owned().into())
+            .is_some()
+    }
 }

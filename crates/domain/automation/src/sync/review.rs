@@ -113,7 +113,11 @@ impl Plan {
                 (Approval::All, ..) => None,
                 // The `proxy` module lists its sites in this resource. Updating it only changes the state, and runs no
                 // provisioner.
-                (_, "update", _) if address.ends_with(".terraform_data.sites") => None,
+                (_, "update", _) if address.ends_with(".terraform_data.sites") => {
+                    let opens = !resource.change.keeps_access();
+                    opens
+                        .then(|| format!("the plan would change who may open a site, in {address}"))
+                }
                 // The app is not in this fleet, so the sync can't tell whether it is on hold.
                 (_, "update", Some(app)) if !fleet.apps.contains_key(app) => Some(format!(
                     "{address} is not in the fleet that the sync is connected to"
@@ -170,6 +174,18 @@ impl ResourceChange {
 }
 
 impl Change {
+    /// Whether each site of the proxy has the same visitors and logins as before, or is new and only open to the LAN.
+    fn keeps_access(&self) -> bool {
+        let is_kept = |(host, access): (&String, &Value)| match &self.before["input"][host] {
+            Value::Null => access
+                .as_str()
+                .is_some_and(|access| access.split(',').next() == Some("open to lan")),
+            before => before == access,
+        };
+        let sites = self.after["input"].as_object();
+        !has_unknown(&self.after_unknown["input"]) && sites.into_iter().flatten().all(is_kept)
+    }
+
     /// Returns the changed attributes of an app that are not routine, such as `volumes` and `workload.devices`.
     fn other_attributes(&self) -> Vec<String> {
         let (before, after, unknown) = (&self.before, &self.after, &self.after_unknown);

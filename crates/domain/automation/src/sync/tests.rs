@@ -392,3 +392,26 @@ fn a_plan_that_warns_about_moved_data_is_not_routine() {
     assert_eq!(obstacles(Approval::Routine), "the plan warns: Data is lost");
     assert_eq!(obstacles(Approval::All), "");
 }
+
+#[test]
+fn a_commit_that_changes_who_may_open_a_site_waits() {
+    let before =
+        json!({ "nas": "open to lan, with the password of ann", "blog": "open to everyone" });
+    for (host, access, is_routine) in [
+        ("wiki", "open to lan", true),
+        ("wiki", "open to lan, after forward_auth", true),
+        ("wiki", "open to everyone", false),
+        ("wiki", "open to lan and office", false),
+        ("nas", "open to lan", false),
+        ("nas", "open to everyone, with the password of ann", false),
+    ] {
+        let mut after = before.clone();
+        after[host] = access.into();
+        let change = json!({ "actions": ["update"], "before": { "input": before }, "after": { "input": after } });
+        let sites = json!({
+            "address": "module.proxy.terraform_data.sites", "mode": "managed", "type": "terraform_data", "change": change,
+        });
+        let found = obstacles(&sites, Approval::Routine, &fleet());
+        assert_eq!(found.is_empty(), is_routine, "{host} {access}: {found}");
+    }
+}

@@ -29,6 +29,9 @@ pub(crate) enum Command {
     Set {
         /// A name such as db_password
         name: String,
+        /// Also change the password of the backups. Use it once the repository has the new password
+        #[arg(long)]
+        force: bool,
         /// Catches a value, which clap would print in its error.
         #[arg(hide = true, allow_hyphen_values = true)]
         misplaced: Vec<String>,
@@ -66,12 +69,12 @@ pub(crate) fn run(command: Command) -> Result<String> {
         Command::Set { misplaced, .. } if !misplaced.is_empty() => Err(
             "other users and the shell's history can see an argument. Run `homelabctl secret set NAME`, and type the value or pipe it in".into(),
         ),
-        Command::Set { name, .. } => {
+        Command::Set { name, force, .. } => {
             secrets::check_name(&name)?;
             let passphrase = input::passphrase(folder)?;
             // The value may come from `secret get`, so it is read before the lock is taken.
             let value = input::value(&name)?;
-            set(Store::open(folder, passphrase)?, &configuration, &name, value)
+            set(Store::open(folder, passphrase)?, &configuration, &name, value, force)
         }
         Command::Generate { names, length } => {
             names.iter().try_for_each(|name| secrets::check_name(name))?;
@@ -95,6 +98,7 @@ fn set(
     configuration: &Configuration,
     name: &str,
     value: String,
+    force: bool,
 ) -> Result<String> {
     let report = match store.secrets.get(name) {
         // `convert` stores a file with its line ending.
@@ -102,7 +106,12 @@ fn set(
             store.save()?;
             return Ok(format!("{name} has this value already."));
         }
-        Some(old) => describe_change(&store.secrets, name, old),
+        Some(old) => {
+            if !force {
+                configuration.check_may_change(name)?;
+            }
+            describe_change(&store.secrets, name, old)
+        }
         None => format!("Added {name}.{}", usage(configuration, name)),
     };
     store.secrets.set(name, value)?;
@@ -113,7 +122,7 @@ fn set(
 fn describe_change(secrets: &Secrets, name: &str, old: &str) -> String {
     let mut text = format!(
         "Changed {name}. `tofu plan` shows which apps restart.\n\
-         Warning: a database or a backup repository keeps its old password. If this is one, change it there before you apply."
+         Warning: a database keeps its old password. If this is one, change it there before you apply."
     );
     let equal = secrets.iter().filter(|(other, value)| {
         *other != name && !old.is_empty() && value.trim_end() == old.trim_end()

@@ -16,6 +16,8 @@ pub(super) struct Configuration {
     folder: PathBuf,
     /// The names of the files that use each secret.
     users: BTreeMap<String, BTreeSet<String>>,
+    /// The secrets that are the password of a backup repository.
+    backup_passwords: BTreeSet<String>,
     has_reader: bool,
     has_passphrase: bool,
 }
@@ -51,6 +53,11 @@ impl Configuration {
         {
             let words = line.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
             let words = Vec::from_iter(words.filter(|word| !word.is_empty()));
+            for four in words.windows(4) {
+                if let ["RESTIC_PASSWORD", "local", "secrets", name] = *four {
+                    self.backup_passwords.insert(name.to_owned());
+                }
+            }
             for three in words.windows(3) {
                 if let ["local", "secrets" | "secret_versions", name] = *three {
                     self.users
@@ -65,6 +72,18 @@ impl Configuration {
     /// Returns the names of the files that use a secret, with commas between them.
     pub(super) fn users(&self, secret: &str) -> Option<String> {
         Some(Vec::from_iter(self.users.get(secret)?.iter().cloned()).join(", "))
+    }
+
+    /// Refuses to overwrite the password of a backup repository, because no backup opens without it.
+    pub(super) fn check_may_change(&self, secret: &str) -> Result<()> {
+        if self.backup_passwords.contains(secret) {
+            return Err(format!(
+                "{secret} is the password of your backups, and they don't open with another one. Add the new password to the \
+                 repository with `restic key add`. Then run `homelabctl secret set {secret} --force`"
+            )
+            .into());
+        }
+        Ok(())
     }
 
     /// Refuses to begin a new secrets file in a project that has lost one. Its apps would get other passwords.
@@ -100,6 +119,15 @@ impl Configuration {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_password_of_the_backups_may_not_change() {
+        let mut configuration = Configuration::default();
+        let text = r#"secrets_wo = { "RESTIC_PASSWORD" = local.secrets.vault, AWS_KEY = local.secrets.aws }"#;
+        configuration.add("a.tf", text);
+        assert!(configuration.check_may_change("vault").is_err());
+        assert!(configuration.check_may_change("aws").is_ok());
+    }
 
     #[test]
     fn a_comment_or_a_longer_name_is_no_use_of_a_secret() {

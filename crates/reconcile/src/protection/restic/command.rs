@@ -180,7 +180,7 @@ fn quote(code: i64, stderr: &str) -> String {
         lines.drain(1..=lines.len() - QUOTED_LINES);
     }
     if code == restic::WRONG_PASSWORD {
-        "wrong password or no key found. Correct RESTIC_PASSWORD with `homelabctl secret set`, or change it and the `secrets_wo_version` of the backup. Then run `tofu apply`".to_owned()
+        "wrong password or no key found. Correct RESTIC_PASSWORD with `homelabctl secret set NAME --force`, or change it and the `secrets_wo_version` of the backup. Then run `tofu apply`".to_owned()
     } else if lines.is_empty() && code > 128 {
         format!("signal {} has killed it", code - 128)
     } else if lines.is_empty() {

@@ -125,6 +125,16 @@ impl<'a> Writer<'a> {
         let put = self.read().await?;
         self.admit(put.as_ref(), &route.rules)?;
         let before = self.share(put.as_ref());
+        if before.is_only_renamed_by(&route.rules) {
+            // One write is enough. If another process overwrites it, the next pass sees that.
+            let renamed = Share {
+                rules: route.rules.clone(),
+                is_pending: false,
+            };
+            if self.write(&renamed, Some(&before)).await? {
+                return Ok(None);
+            }
+        }
         let (mut kept, new): (Vec<Port>, Vec<Port>) = route
             .rules
             .iter()

@@ -125,6 +125,19 @@ impl Share {
     pub fn has(&self, port: Port) -> bool {
         self.rules.iter().any(|rule| rule.port.collides(port))
     }
+
+    /// Whether `rules` only name other workloads, so that the kernel's rules stay as they are. That is so when a new
+    /// generation has taken over the address of the old one.
+    pub fn is_only_renamed_by(&self, rules: &[Rule]) -> bool {
+        let in_kernel = |rule: &Rule| (rule.port, rule.target);
+        !self.is_pending
+            && self.rules != rules
+            && self
+                .rules
+                .iter()
+                .map(in_kernel)
+                .eq(rules.iter().map(in_kernel))
+    }
 }
 
 /// One forwarded port and its target workload.

@@ -72,3 +72,26 @@ fn the_agent_reads_the_forwards_again_when_any_workload_changes() {
         assert_ne!(site.control.forwards(), json!([]));
     });
 }
+
+#[test]
+fn a_new_generation_at_the_same_address_writes_its_forward_once() {
+    play(async {
+        let site = with_service().await;
+        let mut spec = site
+            .fleet()
+            .await
+            .app("web")
+            .spec()
+            .expect("a spec")
+            .clone();
+        spec.workload
+            .environment
+            .insert("TZ".to_owned(), "CET".to_owned());
+        site.requests();
+        site.apply(&spec).await.expect("a change");
+        let is_write =
+            |(_, line): &&(String, String)| line.starts_with("PUT") && line.contains("/forwards/");
+        assert_eq!(site.requests().iter().filter(is_write).count(), 1);
+        assert!(site.control.forwards().to_string().contains("web-g1"));
+    });
+}

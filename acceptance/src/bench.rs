@@ -85,7 +85,7 @@ const BENCHMARKS: &[(&str, Benchmark)] = &[
     ("networks", networks::run),
     ("rollout", |context| on_one_server(context, rollout::run)),
     ("compose", compose::run),
-    ("compose-scale", compose::scale),
+    ("commands", compose::commands::run),
     ("upgrade", upgrade::run),
     ("moves", moves::run),
     ("migration", migration::run),

@@ -1,6 +1,7 @@
 //! Compares everyday commands with Docker Compose on the same server. Both sides begin with the same Compose file, and
 //! ours is what `homelabctl convert` makes of it.
 
+pub(super) mod commands;
 mod project;
 
 use std::fs;
@@ -59,28 +60,6 @@ pub(super) fn run(context: &Context) -> Result<()> {
         sides.first_apply()?;
         sides.variable("0")?;
     }
-    Ok(())
-}
-
-/// Compares the change of one variable in a fleet of 60 apps with that in a fleet of 3.
-pub(super) fn scale(context: &Context) -> Result<()> {
-    let project = Project::up(context)?;
-    project.convert("bench", BUSYBOX)?;
-    let mut rounds = 1..;
-    let mut measure = |new_apps: std::ops::Range<u16>| {
-        for number in new_apps {
-            project.convert(&format!("app{number}"), &publish(BUSYBOX, PORT + number))?;
-        }
-        project.run("tofu apply")?;
-        let times = rounds.by_ref().take(ROUNDS);
-        let times = times.map(|round| project.change_variable(round));
-        times.collect::<Result<_>>().map(median)
-    };
-    let (few, many) = (measure(1..3)?, measure(3..60)?);
-    println!(
-        "One variable in a fleet of 60 apps: {many:.2?}, {:.2} times the {few:.2?} in a fleet of 3 (aim: at most 1.5)",
-        ratio(many, few)
-    );
     Ok(())
 }
 

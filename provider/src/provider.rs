@@ -176,11 +176,11 @@ impl Provider for Homelab {
             ),
             (
                 "homelab_device",
-                Arc::new(RecordResource::<Device>::new(Arc::clone(&self.nats))),
+                Arc::new(RecordResource::<Device>::new(&self.session, &self.nats)),
             ),
             (
                 "homelab_device_app",
-                Arc::new(RecordResource::<DeviceApp>::new(Arc::clone(&self.nats))),
+                Arc::new(RecordResource::<DeviceApp>::new(&self.session, &self.nats)),
             ),
         ];
         let guard = |(name, one)| (name, guard(&self.session, name, one));

@@ -42,7 +42,7 @@ impl Rule {
         Diagnostic {
             severity: Severity::Error,
             detail: format!(
-                "{}\n\nSo the apply refuses {subject}. {remedy}",
+                "{}\n\nThe apply refuses {subject}. {remedy}",
                 warning.detail
             ),
             ..warning
@@ -75,6 +75,17 @@ impl Strict {
         !self.is_off.load(Ordering::Relaxed)
     }
 
+    /// Turns the warnings about changed secrets into refusals, if strict mode is on.
+    pub(crate) fn of_secrets(&self, warnings: Diagnostics) -> Diagnostics {
+        if !self.is_on() {
+            return warnings;
+        }
+        let refuse = |warning| {
+            Rule::UnappliedSecret.refuse(warning, "It changes nothing else in this resource.")
+        };
+        warnings.into_iter().map(refuse).collect()
+    }
+
     /// Returns a refusal for each unknown setting of this resource, also without strict mode.
     pub(crate) fn check_settings(&self, type_name: &str, config: &Value) -> Diagnostics {
         let all = self.spelling.get();
@@ -101,6 +112,15 @@ pub(crate) fn announce(found: Diagnostics, refusals: Diagnostics) -> Diagnostics
         refusal
     }));
     all
+}
+
+/// Like [`announce`], for diagnostics that are either all refusals or all warnings.
+pub(crate) fn announce_errors(found: Diagnostics) -> Diagnostics {
+    if found.has_errors() {
+        announce(Diagnostics::new(), found)
+    } else {
+        found
+    }
 }
 
 /// Returns the result of a change that has not begun.

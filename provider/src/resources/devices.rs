@@ -23,6 +23,10 @@ use tfplugin::{
     timeouts_attribute,
 };
 
+use super::guard::replacement;
+use crate::session::Session;
+use crate::strict::{announce, announce_errors, refused};
+
 pub(crate) use app::DeviceApp;
 pub(crate) use device::Device;
 pub(crate) use server::NatsServer;
@@ -49,23 +53,47 @@ pub(crate) trait Declaration: Default + Send + Sync + 'static {
     fn check_data(&self, _plan: &Plan<'_>) -> Diagnostics {
         Diagnostics::new()
     }
-    /// Returns the warnings that need the stored records.
+    /// Returns what strict mode refuses in an update or a replacement, because it leaves data behind.
+    fn refuse_data_loss(_config: &Value, _prior: &Value) -> Diagnostics {
+        Diagnostics::new()
+    }
+    /// Returns a warning for the secrets that differ from the stored ones under the same version.
+    fn unapplied_secrets(_config: &Value, _fleet: &Inventory) -> Diagnostics {
+        Diagnostics::new()
+    }
+    /// Returns the other warnings that need the stored records.
     fn check_stored(config: &Value, fleet: &Inventory) -> Diagnostics;
     /// Sets the observed attributes, and returns a warning for each problem.
     fn observe(snapshot: &Snapshot, name: &str, state: &mut Value) -> Diagnostics;
 }
 
 pub(crate) struct RecordResource<D> {
+    session: Arc<Session>,
     server: Arc<NatsServer>,
     declaration: D,
 }
 
 impl<D: Declaration> RecordResource<D> {
-    pub(crate) fn new(server: Arc<NatsServer>) -> Self {
+    pub(crate) fn new(session: &Arc<Session>, server: &Arc<NatsServer>) -> Self {
         Self {
-            server,
+            session: Arc::clone(session),
+            server: Arc::clone(server),
             declaration: D::default(),
         }
+    }
+
+    /// Returns errors in strict mode, and otherwise warnings.
+    async fn secrets(&self, config: &Value, prior: &Value) -> Diagnostics {
+        if D::KIND != Kind::App || name_of(prior) != name_of(config) {
+            return Diagnostics::new();
+        }
+        // The change itself reports a server that doesn't answer.
+        let Ok(snapshot) = self.server.snapshot().await else {
+            return Diagnostics::new();
+        };
+        self.session
+            .strict
+            .of_secrets(D::unapplied_secrets(config, &snapshot.fleet))
     }
 }
 
@@ -90,10 +118,17 @@ impl<D: Declaration> Resource for RecordResource<D> {
 
     fn plan(&self, plan: &mut Plan<'_>) {
         let warnings = self.declaration.check_data(plan);
-        plan.diagnostics.extend(warnings);
         if !plan.is_update() {
-            return;
+            return plan.diagnostics.extend(warnings);
         }
+        let mut refusals = D::refuse_data_loss(plan.config, plan.prior);
+        if !self.session.strict.is_on() {
+            refusals = Diagnostics::new();
+        }
+        if refusals.has_errors() {
+            plan.private = replacement::wrap(std::mem::take(&mut plan.private), &refusals);
+        }
+        plan.diagnostics.extend(announce(warnings, refusals));
         let writes = plan.prior.attr("revision").is_null()
             || D::STORED.iter().any(|name| plan.attr_changed(name));
         for name in D::OBSERVED.iter().chain(&["revision"]) {
@@ -118,9 +153,19 @@ impl<D: Declaration> Resource for RecordResource<D> {
             .refreshed()
             .await
             .filter(|_| name_of(prior) == name_of(config));
-        snapshot.map_or_else(Diagnostics::new, |snapshot| {
-            D::check_stored(config, &snapshot.fleet)
-        })
+        let Some(snapshot) = snapshot else {
+            return Diagnostics::new();
+        };
+        let mut found = D::check_stored(config, &snapshot.fleet);
+        found.extend(announce_errors(self.secrets(config, prior).await));
+        found
+    }
+
+    async fn force_update(&self, config: &Value, prior: &Value) -> Option<&'static str> {
+        self.secrets(config, prior)
+            .await
+            .has_errors()
+            .then_some("revision")
     }
 
     async fn create(&self, request: CreateRequest, call: &Call) -> Applied {
@@ -149,8 +194,13 @@ impl<D: Declaration> Resource for RecordResource<D> {
     }
 
     async fn update(&self, request: UpdateRequest, call: &Call) -> Applied {
+        let (private, mut refusals) = replacement::unwrap(request.private);
+        refusals.extend(self.secrets(&request.config, &request.prior).await);
+        if refusals.has_errors() {
+            return refused(request.prior, private, refusals);
+        }
         let unchanged = |state| Applied {
-            private: request.private,
+            private,
             ..Applied::new(state)
         };
         if !request.planned.attr("revision").is_unknown() {
@@ -166,7 +216,12 @@ impl<D: Declaration> Resource for RecordResource<D> {
         .await
     }
 
-    async fn delete(&self, request: DeleteRequest, call: &Call) -> Applied {
+    async fn delete(&self, mut request: DeleteRequest, call: &Call) -> Applied {
+        let (private, refusals) = replacement::unwrap(request.private);
+        if refusals.has_errors() {
+            return refused(request.prior, private, refusals);
+        }
+        request.private = private;
         let diagnostics = change::delete::<D>(&self.server, &request, call)
             .await
             .unwrap_or_else(Into::into);

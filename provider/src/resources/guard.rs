@@ -1,7 +1,7 @@
 //! Refuses to create or update a resource that has a setting which the apply would ignore: an unknown one, or a
 //! changed secret without a new version.
 
-mod replacement;
+pub(super) mod replacement;
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use tfplugin::{
 
 use super::warnings::secret_check;
 use crate::session::Session;
-use crate::strict::{Rule, announce, refused};
+use crate::strict::{announce, announce_errors, refused};
 
 /// The guarded resources, each with a computed attribute that others rarely use.
 ///
@@ -64,13 +64,7 @@ impl Guarded {
     /// Returns errors in strict mode, and otherwise warnings.
     async fn secrets(&self, config: &Value, prior: &Value) -> Diagnostics {
         let warnings = secret_check::of(&self.session, self.type_name, config, prior).await;
-        if !self.session.strict.is_on() {
-            return warnings;
-        }
-        let refuse = |warning| {
-            Rule::UnappliedSecret.refuse(warning, "It changes nothing else in this resource.")
-        };
-        warnings.into_iter().map(refuse).collect()
+        self.session.strict.of_secrets(warnings)
     }
 
     /// Returns the warnings of a plan about the secrets.
@@ -78,12 +72,7 @@ impl Guarded {
         if self.session.first_plan.has_ended() {
             return Diagnostics::new();
         }
-        let found = self.secrets(config, prior).await;
-        if found.has_errors() {
-            announce(Diagnostics::new(), found)
-        } else {
-            found
-        }
+        announce_errors(self.secrets(config, prior).await)
     }
 }
 

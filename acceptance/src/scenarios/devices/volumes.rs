@@ -55,9 +55,18 @@ pub(super) fn run(context: &Context) -> Result<()> {
     )?;
     workspace.main(&declared("three", 2))?;
     workspace
-        .expect_empty_plan()?
+        .expect_changes()?
         .says("other secrets than the configuration: KEY")?
         .says_not("declares no volume")?;
+    workspace.apply_fails_with("other secrets than the configuration: KEY")?;
+    for (from, to, consent) in [
+        ("name = \"web\"", "name = \"site\"", r#"["data", "www"]"#),
+        ("{ data =", "{ files =", r#"["data"]"#),
+    ] {
+        workspace.main(&declared("two", 2).replace(from, to))?;
+        workspace.apply_fails_with(&format!("start_without = {consent}"))?;
+        fleet.expect_answer(8080, "/data/note", "kept")?;
+    }
 
     for (from, to) in [
         ("name = \"web\"", "name = \"site\""),
@@ -97,8 +106,10 @@ pub(super) fn run(context: &Context) -> Result<()> {
         workspace.main(&labelled.replace(from, to))?;
         workspace.expect_changes()?.says("The app leaves pi")?;
     }
+    let without_volumes = web("").replace("web = {", "third = {");
+    let consent = "start_without = [\"data\", \"www\"]\n  containers";
     workspace
-        .deploy(&web("").replace("web = {", "third = {"))?
+        .deploy(&without_volumes.replace("containers", consent))?
         .says("App web has left data behind on device pi")?
         .says("homelab_web_web_")?;
     Ok(())

@@ -8,13 +8,15 @@ use super::spec::AppSpec;
 
 const ADVICE: &str = "To bring the data along, see \"Rename an app\" in the reference page \"Devices: rules and limits\".";
 
+/// Returns the volumes of `old` that `new` lacks.
+pub fn given_up<'a>(new: &Layout, old: &'a Layout) -> impl Iterator<Item = &'a String> {
+    let volumes = old.volumes.keys();
+    volumes.filter(|volume| new.app != old.app || !new.volumes.contains_key(*volume))
+}
+
 /// Returns a warning if `new` lacks a volume of `old`.
 pub fn warning(new: &Layout, old: &Layout) -> Option<Issue> {
-    let left = old
-        .volumes
-        .keys()
-        .filter(|volume| new.app != old.app || !new.volumes.contains_key(*volume));
-    let left = Vec::from_iter(left.map(|volume| format!("{volume:?}"))).join(", ");
+    let left = Vec::from_iter(given_up(new, old).map(|volume| format!("{volume:?}"))).join(", ");
     (!left.is_empty()).then(|| Issue::new(
         attribute(if new.app == old.app { "containers" } else { "name" }),
         old.left_behind(),

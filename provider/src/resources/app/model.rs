@@ -137,6 +137,14 @@ pub(in crate::resources) fn layout(object: &Value) -> Option<Layout> {
     Some(Layout {
         app: text(object.attr("name"))??,
         stack: text(object.attr("stack"))?,
+        repository: (object.attr("image").attr("reference").as_str())
+            .and_then(|reference| {
+                reference
+                    .parse::<domain_spec::image::Image>()
+                    .ok()?
+                    .full_name()
+            })
+            .map(|name| name.repository),
         has_one_replica: object
             .attr("replicas")
             .as_str()

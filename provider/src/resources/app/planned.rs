@@ -46,13 +46,13 @@ impl Successor {
     }
 
     fn replaces(&self, old: &Layout) -> bool {
-        let mut left = self.layout.given_up(old).into_iter();
+        let mut left = self.layout.lost_from(old).into_iter();
         self.layout.may_replace(old) && left.any(|name| !consent::is_given(&self.config, &name))
     }
 
     fn warning(&self, old: &Layout, deletes_volumes: bool) -> Diagnostic {
         let mut issue = self.layout.replacement_warning(old, deletes_volumes);
-        let line = consent::line(&self.config, &self.layout.given_up(old));
+        let line = consent::line(&self.config, &self.layout.lost_from(old));
         issue.detail += &format!(
             "\n\nTo start app {} without that data, set this on it:\n\n  {line}",
             self.layout.app
@@ -103,7 +103,7 @@ impl PlannedApps {
         })
     }
 
-    /// Returns a warning if the plan destroys an app, and creates one with another name and the same volumes. A create
+    /// Returns a warning if the plan destroys an app, and creates one that may be the same app without its data. A create
     /// whose `start_without` has the old volumes doesn't count.
     pub(crate) fn check_rename(&self, plan: &Plan<'_>) -> Option<Diagnostic> {
         let mut unpaired = self.unpaired();

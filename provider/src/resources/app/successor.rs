@@ -36,8 +36,9 @@ pub(super) fn of_renamed_resource(warning: Diagnostic) -> Diagnostic {
 /// Adds the `warning` about a renamed resource to a plan. In strict mode, makes the destroy of the old app fail with it.
 pub(super) fn note_rename(session: &Session, plan: &mut Plan<'_>, warning: Option<Diagnostic>) {
     let Some(warning) = warning else { return };
-    let private =
-        Private::read(&plan.private).filter(|_| session.strict.is_on() && plan.is_destroy());
+    // A destroy that is planned during the apply is that of `create_before_destroy`. Its successor runs already.
+    let is_refused = session.strict.is_on() && plan.is_destroy() && !session.first_plan.has_ended();
+    let private = Private::read(&plan.private).filter(|_| is_refused);
     let Some(mut private) = private else {
         return plan.diagnostics.push(warning);
     };
@@ -68,5 +69,11 @@ pub(super) async fn of_successor(
     for (name, _) in noted.as_object().into_iter().flatten() {
         config.set_attr(name, known.attr(name).clone());
     }
-    refusals::of_apply(session, &config, prior, &Value::Unknown).await
+    let found = refusals::of_apply(session, &config, prior, &Value::Unknown).await;
+    if found.has_errors() {
+        return found;
+    }
+    let mut all = Box::pin(refusals::of_earlier_app(session, &config)).await;
+    all.extend(found);
+    all
 }

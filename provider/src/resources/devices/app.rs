@@ -14,7 +14,7 @@ use nats::Kind;
 use serde_json::json;
 use tfplugin::{Diagnostic, Diagnostics, Plan, Schema, Value};
 
-use super::renames::Renames;
+use super::renames::{self, Renames};
 use super::{Declaration, finding};
 use crate::diagnose;
 use crate::given::{given, text, texts};
@@ -83,21 +83,29 @@ impl Declaration for DeviceApp {
         diagnose::warnings(self.renames.check(plan).as_slice())
     }
 
-    fn check_stored(config: &Value, fleet: &Inventory) -> Diagnostics {
-        let (name, declared) = (super::name_of(config), read(config));
+    fn refuse_data_loss(config: &Value, prior: &Value) -> Diagnostics {
+        Diagnostics::from_iter(renames::refusal(config, prior))
+    }
+
+    fn unapplied_secrets(config: &Value, fleet: &Inventory) -> Diagnostics {
+        let name = super::name_of(config);
         let stored = fleet
             .apps
             .get(name)
             .and_then(|stored| AppSpec::parse(&stored.value()?.settings.spec).ok());
-        let mut issues = Vec::from_iter(
-            declared
-                .known_placement()
-                .and_then(|new| placement_warning(fleet, name, &new)),
-        );
-        if let (Ok((_, given)), Some(stored)) = (declared.read(), stored) {
-            issues.extend(unapplied_on_devices(name, &given, &stored));
+        match (read(config).read(), stored) {
+            (Ok((_, given)), Some(stored)) => {
+                diagnose::warnings(&unapplied_on_devices(name, &given, &stored))
+            }
+            _ => Diagnostics::new(),
         }
-        diagnose::warnings(&issues)
+    }
+
+    fn check_stored(config: &Value, fleet: &Inventory) -> Diagnostics {
+        let placement = read(config).known_placement();
+        let issue =
+            placement.and_then(|new| placement_warning(fleet, super::name_of(config), &new));
+        diagnose::warnings(issue.as_slice())
     }
 
     fn observe(snapshot: &Snapshot, name: &str, state: &mut Value) -> Diagnostics {

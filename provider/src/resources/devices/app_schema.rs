@@ -28,6 +28,7 @@ pub(super) fn schema() -> Schema {
         Attribute::nested_map("containers", container()).required().validate(validate_no_null_container).describe(
             "Up to 32 containers, by name. Podman uses the same name, so no two apps on a device can share one.",
         ),
+        crate::strict::consent::attribute("List the volumes that a new name of the app, or of a volume, leaves on the device."),
         Attribute::nested_map("devices", [
             Attribute::string("state").computed().describe("`online`, `offline` or `new`."),
             Attribute::string("phase").computed().describe(

@@ -1,11 +1,14 @@
-//! Warns about a plan that leaves the data of an app behind.
+//! Finds the changes that leave the data of an app behind.
 
 use std::sync::{Mutex, PoisonError};
 
-use domain_devices::renames::warning;
+use domain_devices::renames::{given_up, warning};
 use domain_fleet::data::renames::Layout;
 use domain_spec::value::issue::Issue;
-use tfplugin::{Plan, Value};
+use tfplugin::{Diagnostic, Plan, Value};
+
+use crate::diagnose;
+use crate::strict::{Rule, consent};
 
 /// The apps that this plan creates or destroys. A pair of them may be one app under a new address.
 #[derive(Default)]
@@ -34,6 +37,19 @@ impl Renames {
             warning(new, destroyed.iter().find(|old| new.may_replace(old))?)
         }
     }
+}
+
+/// Refuses a new name or a removed volume, unless `start_without` has each volume that stays behind.
+pub(super) fn refusal(config: &Value, prior: &Value) -> Option<Diagnostic> {
+    let (new, old) = (layout(config)?, layout(prior)?);
+    let left = given_up(&new, &old).filter(|volume| !consent::is_given(config, volume));
+    let left = Vec::from_iter(left.cloned());
+    left.first()?;
+    let remedy = format!(
+        "Undo the change, or set:\n\n  {}",
+        consent::line(config, &left)
+    );
+    Some(Rule::DataLeftBehind.refuse(diagnose::warning(warning(&new, &old)?), &remedy))
 }
 
 /// Returns `None` while a name or a path is unknown.

@@ -15,14 +15,14 @@ struct Refused {
     private: Vec<u8>,
 }
 
-pub(super) fn wrap(private: Vec<u8>, refusals: &Diagnostics) -> Vec<u8> {
+pub(crate) fn wrap(private: Vec<u8>, refusals: &Diagnostics) -> Vec<u8> {
     let texts = |one: &Diagnostic| (one.summary.clone(), one.detail.clone());
     let refusals = refusals.iter().map(texts).collect();
     serde_json::to_vec(&Refused { refusals, private }).expect("strings and numbers are JSON")
 }
 
 /// Returns the resource's own private state, and the refusals that [`wrap`] has added.
-pub(super) fn unwrap(private: Vec<u8>) -> (Vec<u8>, Diagnostics) {
+pub(crate) fn unwrap(private: Vec<u8>) -> (Vec<u8>, Diagnostics) {
     let Ok(Refused { refusals, private }) = serde_json::from_slice(&private) else {
         return (private, Diagnostics::new());
     };

@@ -131,7 +131,7 @@ pub(super) fn plain_secrets(config: &Value) -> Option<Diagnostic> {
         let name = machine_name(config);
         Diagnostic::error(format!("The seed of machine {name} has secrets, and no `encrypt_to`"))
             .detail(format!(
-                "So the apply refuses to write it. {ENCRYPT} To write it in plain text, set:\n\n  encrypt_to = []"
+                "The apply refuses to write it. {ENCRYPT} To write it in plain text, set:\n\n  encrypt_to = []"
             ))
             .at("encrypt_to")
     })

@@ -23,8 +23,8 @@ pub(crate) async fn check(
     // The summary has no name, so OpenTofu merges the warnings of a whole project.
     (exists && !session.in_state.has(&unit)).then(|| {
         Diagnostic::warning("The plan creates what exists already").detail(format!(
-            "The fleet has the {unit}, and this resource isn't in the state. If you have renamed the resource, add a `moved` \
-             block. Otherwise the apply refuses it. Bring your state to this computer, or run `tofu import ADDRESS {name}`."
+            "The fleet has the {unit}, and this resource isn't in the state. If you have renamed the resource, a `moved` \
+             block keeps it running. If the state is elsewhere, the apply refuses the create: bring your state to this computer, or run `tofu import ADDRESS {name}`."
         ))
     })
 }

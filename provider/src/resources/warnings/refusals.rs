@@ -9,7 +9,7 @@ use domain_workloads::preflight::changed_mounts::{self, LeftBehind};
 use domain_workloads::preflight::image_volumes::Loss;
 use reconcile::cluster::Cluster;
 use reconcile::error::Error;
-use reconcile::observe::facts;
+use reconcile::observe::{self, facts};
 use reconcile::rollout::edited_files;
 use tfplugin::{Diagnostic, Diagnostics, Value};
 
@@ -24,19 +24,28 @@ use crate::strict::{Rule, consent};
 pub(crate) async fn of_volumes(session: &Session, config: &Value, prior: &Value) -> Diagnostics {
     let mut found = lost_volumes::refusals(session, Unit::App, config, prior).await;
     if session.strict.is_on() {
-        found.extend(of_rename(config, prior));
-        found.extend(Box::pin(of_earlier_app(session, config, prior)).await);
+        found.extend(Box::pin(of_rename(session, config, prior)).await);
+        if prior.is_null() {
+            found.extend(Box::pin(of_earlier_app(session, config)).await);
+        }
         found.extend(root_disk::undeclared(config));
     }
     found
 }
 
-async fn of_earlier_app(session: &Session, config: &Value, prior: &Value) -> Diagnostics {
-    let spec = declared(config).spec().ok();
-    let spec = spec.filter(|spec| prior.is_null() && !spec.volumes.is_empty());
-    let (Some(spec), Ok(cluster)) = (spec, session.cluster()) else {
+/// Returns the refusals of a create, about the volumes that an earlier app of the same name has left.
+pub(crate) async fn of_earlier_app(session: &Session, config: &Value) -> Diagnostics {
+    let (Ok(spec), Ok(cluster)) = (declared(config).spec(), session.cluster()) else {
         return Diagnostics::new();
     };
+    // An apply has no shared snapshot, so read all volumes only for an app that has some.
+    if session.first_plan.has_ended()
+        && observe::volumes(&cluster, &spec.name)
+            .await
+            .is_ok_and(|volumes| volumes.is_empty())
+    {
+        return Diagnostics::new();
+    }
     // The create itself reports a cluster that doesn't answer.
     let Ok(snapshot) = session.look(&cluster).await else {
         return Diagnostics::new();
@@ -220,12 +229,19 @@ pub(crate) fn of_mounts(session: &Session, config: &Value, found: Vec<LeftBehind
     refusals.chain(accepted.into_iter().map(warning)).collect()
 }
 
-fn of_rename(config: &Value, prior: &Value) -> Option<Diagnostic> {
+async fn of_rename(session: &Session, config: &Value, prior: &Value) -> Option<Diagnostic> {
     let (new, before) = (layout(config)?, layout(prior)?);
     let mut left = new.given_up(&before);
     left.retain(|name| !consent::is_given(config, name));
     left.first()?;
-    let issues = new.warnings(&before, &[]);
+    let snapshot = match session.cluster() {
+        Ok(cluster) => session.look(&cluster).await.ok(),
+        Err(_) => None,
+    };
+    let stored = snapshot
+        .as_ref()
+        .map(|snapshot| &snapshot.stored_volumes[..]);
+    let issues = new.warnings(&before, stored.unwrap_or_default());
     // In a plan, the refusal takes the place of the warnings with its summary.
     let summary = issues
         .first()

@@ -18,6 +18,8 @@ pub struct Layout {
     pub app: String,
     pub stack: Option<String>,
     pub has_one_replica: bool,
+    /// The repository of an OCI image, if it is known.
+    pub repository: Option<String>,
     /// The path and the `from_stack` of each entry of `volumes`.
     pub volumes: BTreeMap<String, (String, Option<String>)>,
 }
@@ -72,16 +74,41 @@ impl Layout {
             .collect()
     }
 
-    /// Whether this app may be `old` under a new name: it declares the same volumes, and at least one is not shared.
+    /// Whether this app may be `old` in another resource: it has the same name, the same program or the same volumes.
+    /// `old` must have a volume that is not shared.
     pub fn may_replace(&self, old: &Self) -> bool {
-        self.app != old.app
-            && self.volumes == old.volumes
-            && self.volumes.values().any(|(_, shared)| shared.is_none())
+        let is_same_program = self.repository.is_some() && self.repository == old.repository;
+        (self.app == old.app || is_same_program || self.volumes == old.volumes)
+            && old.volumes.values().any(|(_, shared)| shared.is_none())
+    }
+
+    /// Returns the volumes of `old` that this app gives up, or mounts at another path.
+    pub fn lost_from(&self, old: &Self) -> Vec<String> {
+        let moved = old
+            .volumes
+            .iter()
+            .filter(|(key, (path, _))| self.volumes.get(*key).is_some_and(|(new, _)| new != path));
+        let mut names = self.given_up(old);
+        let moved = Vec::from_iter(
+            moved
+                .map(|(key, _)| old.name_of(key))
+                .filter(|name| !names.contains(name)),
+        );
+        names.extend(moved);
+        names
     }
 
     /// Returns the warning of a plan that destroys the resource of `old`, and creates another one for this app.
     pub fn replacement_warning(&self, old: &Self, deletes_volumes: bool) -> Issue {
         let (old, new) = (&old.app, &self.app);
+        if old == new {
+            return Issue::new(
+                attribute("volumes"),
+                format!("This plan creates app {new} again, with other volumes"),
+                "If you have renamed the resource, add a block `moved { from = … to = … }`. To keep the data, declare \
+                 `volumes` as before.",
+            );
+        }
         let advice = if deletes_volumes {
             format!(
                 "`on_destroy.delete_volumes` deletes the data of {old}. If this is a rename, add a block `moved {{ from = … to = … }}`, which keeps the volumes. Then run this after the apply"
@@ -118,14 +145,14 @@ impl Layout {
                 .map(|(new, old)| (new.name.as_str(), old.name.as_str()))
                 .unzip();
             let state = if stored.iter().any(|one| new.contains(&one.name.as_str())) {
-                "with what is in there already"
+                "with what is in there already. To replace that with its present data"
             } else {
-                "and starts empty"
+                "and starts empty. To bring the data along"
             };
             let (old, new) = (old.join(", "), new.join(", "));
             let detail = if self.has_one_replica || self.stack.is_some() {
                 format!(
-                    "Its data stays in {old}. The app gets {new} instead, {state}. To bring the data along, run this after the apply:\n\n  homelabctl restore {app} {arguments}"
+                    "Its data stays in {old}. The app gets {new} instead, {state}, run this after the apply:\n\n  homelabctl restore {app} {arguments}"
                 )
             } else {
                 "Each replica gets a new volume, and starts empty. The old volumes stay. Change the name back, or copy the data yourself.".to_owned()
@@ -179,6 +206,7 @@ mod tests {
             app: words[0].to_owned(),
             stack: Some(words[1].to_owned()),
             has_one_replica: true,
+            repository: None,
             volumes: words[2..].iter().map(volume).collect(),
         }
     }
@@ -257,6 +285,27 @@ mod tests {
                 left,
                 "{before} to {after}"
             );
+        }
+    }
+
+    #[test]
+    fn a_new_resource_with_the_same_name_or_program_may_be_the_old_app() {
+        let with_image = |text, repository: &str| Layout {
+            repository: Some(repository.to_owned()),
+            ..layout(text)
+        };
+        let old = with_image("db s data:/data", "postgres");
+        for (text, repository, is_refused) in [
+            ("db s", "redis", true),
+            ("db s data:/srv", "postgres", true),
+            ("db s data:/data cache:/cache", "postgres", false),
+            ("pg s store:/data", "postgres", true),
+            ("pg s data:/data cache:/cache", "postgres", true),
+            ("cache s store:/data", "redis", false),
+        ] {
+            let new = with_image(text, repository);
+            let found = new.may_replace(&old) && new.lost_from(&old) == ["db-data"];
+            assert_eq!(found, is_refused, "{text}");
         }
     }
 }

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use domain_fleet::facts::Facts;
+use domain_fleet::root_disk::carrier::is_root_disk;
 use domain_fleet::volume_copy::{MOUNT_PATH, StoredVolume};
 use domain_spec::app::device::disk_path;
 use domain_spec::app::mount::is_within;
@@ -85,34 +86,46 @@ pub fn first_kept(
     left.into_iter().chain(others).collect()
 }
 
-/// Returns each volume that a destroyed app of the same name has left behind, if the new app mounts a new, empty volume
-/// at its path.
+/// Returns each volume that a destroyed app of the same name has left behind, unless the new app mounts it as before.
 pub fn left_by_destroy(spec: &AppSpec, stored: &[StoredVolume]) -> Vec<LeftBehind> {
-    let own = stored.iter().filter_map(|one| {
-        let (key, path) = (one.config.get(key::VOLUME)?, one.config.get(MOUNT_PATH)?);
-        (one.name == volume_name(&spec.name, None, key)).then_some((one, key, path))
-    });
-    let own = Vec::from_iter(own);
-    let left = own.iter().filter_map(|(old, key, path)| {
-        let (new, _) = spec.volumes.iter().find(|(_, new)| new.path == **path)?;
-        let is_replaced =
-            !spec.volumes.contains_key(*key) && own.iter().all(|(_, key, _)| *key != new);
-        is_replaced.then(|| LeftBehind {
+    let app = &spec.name;
+    let left = stored.iter().filter_map(|old| {
+        let (key, path) = (old.config.get(key::VOLUME)?, old.config.get(MOUNT_PATH)?);
+        if old.name != volume_name(app, None, key) || is_root_disk(&old.name) {
+            return None;
+        }
+        if let Some(new) = spec.volumes.get(key) {
+            return other_path(app, key, old.name.clone(), [path, &new.path]);
+        }
+        // The app has used another volume at that path since.
+        let successor = spec.volumes.iter().find(|(_, new)| new.path == *path);
+        let successor = successor.map(|(key, _)| volume_name(app, None, key));
+        let is_replaced = stored.iter().any(|one| Some(&one.name) == successor.as_ref());
+        (!is_replaced).then(|| LeftBehind {
             data: old.name.clone(),
             issue: Issue::new(
-                element("volumes", new),
-                format!(
-                    "App {} starts without its earlier data in {path:?}",
-                    spec.name
-                ),
-                format!(
-                    "That data is in {}. To use it, rename the volume {new} to {key}.",
-                    old.name
-                ),
+                attribute("volumes"),
+                format!("App {app} starts without its earlier data in {path:?}"),
+                format!("That data is in {}. To use it, give the entry of `volumes` for this path the name {key}.", old.name),
             ),
         })
     });
     left.collect()
+}
+
+/// Describes the entry `name` of `volumes` if its path changes. `data` is the volume's name in Incus.
+fn other_path(app: &str, name: &str, data: String, [old, new]: [&String; 2]) -> Option<LeftBehind> {
+    (old != new).then(|| LeftBehind {
+        data,
+        issue: Issue::new(
+            attribute("volumes"),
+            format!("The files of app {app} move from {old:?} to {new:?}"),
+            format!(
+                "Volume {name} keeps its content, and gets another path. If the program still looks in {old:?}, it \
+                 starts without its data. To keep both paths, leave this entry as it was, and add another one."
+            ),
+        ),
+    })
 }
 
 /// Returns the warning that a new generation may lose data, for when the VOLUME paths of its image can't be read from
@@ -131,13 +144,14 @@ pub fn unknown_volumes(spec: &AppSpec, before: &AppSpec) -> Option<LeftBehind> {
 }
 
 fn hidden_by(app: &str, path: &str, old: &StoredVolume) -> LeftBehind {
-    let StoredVolume { pool, name, .. } = old;
+    let name = &old.name;
     let issue = Issue::new(
         attribute("volumes"),
         format!("App {app} starts without its present data in {path:?}"),
         format!(
-            "The volume {name} exists already, so the app gets the older files in it. If a failed apply has left it, \
-             run `incus storage volume delete {pool} {name}`. The next apply then fills a new one."
+            "The volume {name} exists already. The app gets the files in it, and loses those that it has at this path \
+             now. Go on if the volume has the data that you want. To keep the present files instead, give this entry of \
+             `volumes` another name."
         ),
     );
     LeftBehind {
@@ -193,19 +207,9 @@ pub fn new_paths(spec: &AppSpec, before: &AppSpec) -> Vec<LeftBehind> {
         let data = stack::volume_name(spec.stack.as_deref()?, &mount.volume);
         Some((name, data, &old.path, &mount.path))
     });
-    let changed = own.chain(shared).filter_map(|(name, data, old, new)| {
-        (old != new).then(|| LeftBehind {
-            data,
-            issue: Issue::new(
-                attribute("volumes"),
-                format!("The files of app {} move from {old:?} to {new:?}", spec.name),
-                format!(
-                    "Volume {name} keeps its content, and gets another path. If the program still looks in {old:?}, it \
-                     starts without its data. To keep both paths, leave this entry as it was, and add another one."
-                ),
-            )
-        })
-    });
+    let changed = own
+        .chain(shared)
+        .filter_map(|(name, data, old, new)| other_path(&spec.name, name, data, [old, new]));
     let changed = changed.chain(new_subpaths(spec, before));
     changed
         .chain(changed_mounts(spec, before))
@@ -231,11 +235,13 @@ fn changed_mounts(spec: &AppSpec, before: &AppSpec) -> impl Iterator<Item = Left
     })
 }
 
-/// Returns each new volume that hides a folder of another volume, or of a mount.
+/// Returns each new volume or tmpfs that hides a folder of another volume, or of a mount.
 fn covered_folders(spec: &AppSpec, before: &AppSpec) -> impl Iterator<Item = LeftBehind> {
     let own = spec.volumes.values().map(|one| &one.path);
     let paths = own.chain(spec.stack_volumes.values().map(|one| &one.path));
-    let new = paths.filter(|path| data_paths(before).all(|old| old != *path));
+    let new = paths.chain(spec.workload.tmpfs.keys()).filter(|path| {
+        data_paths(before).all(|old| old != *path) && !before.workload.tmpfs.contains_key(*path)
+    });
     new.filter_map(|path| {
         let top = data_paths(before).find(|top| is_within(path, top))?;
         Some(LeftBehind {
@@ -243,7 +249,7 @@ fn covered_folders(spec: &AppSpec, before: &AppSpec) -> impl Iterator<Item = Lef
             issue: Issue::new(
                 attribute("volumes"),
                 format!("App {} starts without its present data in {path:?}", spec.name),
-                format!("The new volume starts empty. It hides this folder of what the app mounts at {top:?}. Save the folder with `homelabctl cp` first."),
+                format!("The new mount starts empty. It hides this folder of what the app mounts at {top:?}. Save the folder with `homelabctl cp` first."),
             ),
         })
     })

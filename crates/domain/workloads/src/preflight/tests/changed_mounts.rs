@@ -1,10 +1,10 @@
 //! Tests the warnings about data that a change of `volumes` leaves behind.
 
-use domain_fleet::volume_copy::StoredVolume;
-use domain_spec::app::{Extension, Mount, MountSource, Tmpfs, key};
+use domain_fleet::volume_copy::{MOUNT_PATH, StoredVolume};
+use domain_spec::app::{Extension, Mount, MountSource, Tmpfs, key, volume_name};
 
 use super::image_volumes::{app, incus};
-use crate::preflight::changed_mounts::{carried, first_kept, new_paths};
+use crate::preflight::changed_mounts::{carried, first_kept, left_by_destroy, new_paths};
 
 #[test]
 fn the_first_volume_of_a_stopped_app_warns_about_the_data_that_is_there() {
@@ -131,4 +131,34 @@ fn a_writable_mount_with_another_source_leaves_its_data_behind() {
     assert_eq!(count(app("/srv", &["/srv"]), mounting("/a", false)), 1);
     assert_eq!(count(mounting("/a", true), mounting("/a", false)), 0);
     assert_eq!(count(mounting("/b", true), mounting("/a", true)), 0);
+}
+
+#[test]
+fn an_app_that_is_created_again_without_its_volume_or_path_leaves_its_data_behind() {
+    let spec = app("/srv", &["/srv"]);
+    let volume = spec.volumes.keys().next().expect("a volume");
+    for (old_path, count) in [("/srv", 0), ("/data", 1)] {
+        let keys = [(key::VOLUME, volume.as_str()), (MOUNT_PATH, old_path)];
+        let stored = StoredVolume {
+            name: volume_name(&spec.name, None, volume),
+            config: keys
+                .map(|(key, value)| (key.to_owned(), value.to_owned()))
+                .into(),
+            ..StoredVolume::default()
+        };
+        let stored = [stored];
+        assert_eq!(left_by_destroy(&app("/srv", &[]), &stored).len(), 1);
+        assert_eq!(left_by_destroy(&spec, &stored).len(), count, "{old_path}");
+    }
+}
+
+#[test]
+fn a_tmpfs_inside_a_volume_hides_its_folder() {
+    let before = app("/srv", &["/srv"]);
+    let mut spec = before.clone();
+    spec.workload
+        .tmpfs
+        .insert("/srv/cache".to_owned(), Tmpfs::default());
+    assert_eq!(new_paths(&spec, &before).len(), 1);
+    assert_eq!(new_paths(&spec, &spec), []);
 }

@@ -8,7 +8,7 @@ use crate::scenarios::agent::site::agent;
 use crate::scenarios::{NOT_STRICT, exec_in, provider_for};
 use crate::workspace::{Run, Workspace};
 
-const REFUSES: &str = "the apply refuses";
+const REFUSES: &str = "The apply refuses";
 
 pub(super) fn workspace(context: &Context, lab: &Lab) -> Result<Workspace> {
     let block = provider_for(lab, "homelab").replace(NOT_STRICT, "");
@@ -101,6 +101,13 @@ pub(super) fn data(context: &Context) -> Result<()> {
     let edited = |more: &str, old: &str, new: &str| app("db", "data", more).replace(old, new);
     expect_refusal(&workspace, &edited(&of_path, "/kept", "/other"), &of_data)?;
     expect_refusal(&workspace, &edited(&of_path, "volumes ", "# "), &of_data)?;
+    let renamed = |hcl: String| hcl.replace(r#""homelab_app" "db""#, r#""homelab_app" "new""#);
+    for hcl in [
+        edited(&of_path, "volumes ", "# "),
+        app("pg", "files", &of_path),
+    ] {
+        expect_refusal(&workspace, &renamed(hcl), &of_data)?;
+    }
     workspace.deploy(&app("db", "data", &of_data))?;
     workspace
         .expect_empty_plan()?

@@ -51,7 +51,8 @@ const RESOURCES: &[(&str, &str)] = &[
     ),
     (
         "homelab_app",
-        r#"image = { reference = "busybox:1.37" }
+        r#"replicas = 1
+image = { reference = "busybox:1.37" }
 workload = { command = ["sh", "-c", "trap exit TERM; sleep 9999 & wait"] }"#,
     ),
 ];

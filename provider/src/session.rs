@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use domain_fleet::unit::Unit;
 use incus::{Fingerprint, KnownCluster};
 use reconcile::cluster::Cluster;
 use reconcile::error::Error;
@@ -141,6 +142,26 @@ impl Session {
     pub(crate) async fn look(&self, cluster: &Cluster) -> Result<Arc<Snapshot>, Arc<Error>> {
         let of = |snapshot: &Snapshot| Some(snapshot.cluster.as_ref()?.certificate);
         read_cached(&self.look, cluster, || snapshot::read(cluster), of).await
+    }
+
+    /// Like [`Self::look`], for a check of one app or stack. An apply shares no snapshot, so it reads only the volumes of
+    /// that unit, and no forwards.
+    pub(crate) async fn look_at(
+        &self,
+        cluster: &Cluster,
+        unit: &Unit,
+    ) -> Result<Arc<Snapshot>, Arc<Error>> {
+        if !self.first_plan.has_ended() {
+            return self.look(cluster).await;
+        }
+        let snapshot = snapshot::read_basic(cluster).await?;
+        let unit = match unit {
+            Unit::App(app) => &snapshot.fleet.unit_of(app),
+            Unit::Stack(_) => unit,
+        };
+        Ok(Arc::new(
+            Box::pin(snapshot.with_volumes_of(cluster, unit)).await?,
+        ))
     }
 
     /// Returns the snapshot of this run's refresh, if there was one. Sends no request.

@@ -14,7 +14,8 @@ use std::path::Path;
 
 use clap::Args;
 use domain_spec::app::AppSpec;
-use reconcile::snapshot;
+use reconcile::cluster::Cluster;
+use reconcile::snapshot::{self, Snapshot};
 
 use super::connection::Connection;
 use super::exec::parse_user;
@@ -77,7 +78,7 @@ pub(super) async fn run(args: Cp) -> Result<String> {
         .into());
     }
     let cluster = args.connection.clone().cluster()?;
-    let snapshot = snapshot::read(&cluster).await?;
+    let snapshot = read(&cluster, app).await?;
     let selection = Selection {
         app: app.to_owned(),
         replica: args.replica.clone(),
@@ -135,7 +136,7 @@ pub(super) async fn run(args: Cp) -> Result<String> {
     };
     let copied = transfer.run(&remote, &target).await;
     // A move or a restore also explains a transfer that has failed.
-    let after = snapshot::read(&cluster).await;
+    let after = read(&cluster, app).await;
     if let Ok(after) = &after {
         mounts.check_unchanged(after)?;
     }
@@ -152,4 +153,21 @@ pub(super) async fn run(args: Cp) -> Result<String> {
         }),
     );
     Ok(text::wrap(lines))
+}
+
+/// Reads the fleet, with the volumes that `app` may mount. The list of all volumes is slow in a large fleet.
+async fn read(cluster: &Cluster, app: &str) -> Result<Snapshot> {
+    let snapshot = snapshot::read_basic(cluster).await?;
+    let (record, unit) = (snapshot.fleet.app(app), snapshot.fleet.unit_of(app));
+    let may_mount_others = record.spec().is_some_and(|spec| {
+        let mut devices = spec.workload.devices.values();
+        spec.workload.profiles.is_some()
+            || !spec.adopts.is_empty()
+            || devices.any(|device| device.contains_key("pool"))
+    });
+    Ok(if may_mount_others {
+        Box::pin(snapshot.with_volumes(cluster)).await?
+    } else {
+        Box::pin(snapshot.with_volumes_of(cluster, &unit)).await?
+    })
 }

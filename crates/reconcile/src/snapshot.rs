@@ -160,11 +160,7 @@ impl Snapshot {
     }
 
     /// Adds the volumes of one unit.
-    pub(crate) async fn with_volumes_of(
-        self,
-        cluster: &Cluster,
-        unit: &Unit,
-    ) -> Result<Self, Error> {
+    pub async fn with_volumes_of(self, cluster: &Cluster, unit: &Unit) -> Result<Self, Error> {
         let scope = VolumeScope::of_unit(&self.fleet, &cluster.project, unit);
         let volumes = observe::custom_volumes(cluster, &scope).await?;
         Ok(self.with_listed_volumes(&cluster.project, volumes))

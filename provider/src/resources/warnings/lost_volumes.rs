@@ -25,7 +25,7 @@ pub(crate) async fn refusals(
     else {
         return Diagnostics::new();
     };
-    let snapshot = match Box::pin(session.look(&cluster)).await {
+    let snapshot = match Box::pin(session.look_at(&cluster, &kind(name.to_owned()))).await {
         Ok(snapshot) => snapshot,
         Err(error) => return diagnose::cluster(&error).into(),
     };

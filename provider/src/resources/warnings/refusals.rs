@@ -149,7 +149,10 @@ pub(crate) async fn of_root_disk(
         &before.mounts,
         &before.workload.devices,
     ) {
-        let (facts, snapshot) = (facts::known(cluster).await?, session.look(cluster).await?);
+        let facts = facts::known(cluster).await?;
+        let snapshot = session
+            .look_at(cluster, &Unit::App(spec.name.clone()))
+            .await?;
         let is_stopped = snapshot.fleet.app(&before.name).rollout_record.is_stopped;
         let (spec, stored) = (known.unwrap_or(spec), &snapshot.stored_volumes);
         left.extend(changed_mounts::first_kept(

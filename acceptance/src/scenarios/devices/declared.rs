@@ -78,8 +78,10 @@ pub(super) fn run(context: &Context) -> Result<()> {
     expect_private_secrets(&fleet)?;
     expect_refusals(&fleet)?;
 
-    // Without a new version, a changed secret must not arrive.
     fleet.workspace.set("TF_VAR_token", "hunter3");
+    fleet.workspace.main(&configuration("v2"))?;
+    fleet.workspace.apply_fails_with("secrets_wo_version = 2")?;
+    fleet.workspace.set("TF_VAR_token", "hunter2");
     fleet.kill_agent()?;
     fleet.recorder.take();
     for tag in ["v2", "v3"] {

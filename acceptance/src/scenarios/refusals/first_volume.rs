@@ -44,19 +44,17 @@ pub(super) fn run(context: &Context) -> Result<()> {
     let volumes = r#"volumes = { data = { path = "/srv" }, notes = { path = "/opt/app" } }"#;
     let kept = app("db", volumes);
 
-    workspace.main(&kept.replace(
+    let tried = kept
+        .replace("data =", "old =")
+        .replace("notes =", "older =");
+    workspace.main(&tried.replace(
         "health   = {",
         "health   = { check = { tcp = { port = 9 } },",
     ))?;
     workspace.apply()?.failed()?;
     sh("echo later >>/opt/app/notes")?;
     let before = sh(READ)?;
-    expect_refusal(&workspace, &kept, "volume delete")?;
-    for volume in ["db-data", "db-notes"] {
-        observer.remove(&format!(
-            "/1.0/storage-pools/{POOL}/volumes/custom/{volume}"
-        ))?;
-    }
+    expect_refusal(&workspace, &tried, "another name")?;
     workspace.deploy(&kept)?;
     workspace.deploy(
         &kept
@@ -82,6 +80,6 @@ pub(super) fn run(context: &Context) -> Result<()> {
     expect_refusal(
         &workspace,
         &kept.replace("data =", "files ="),
-        r#"["db-data"]"#,
+        r#"["db-data", "db-old"]"#,
     )
 }

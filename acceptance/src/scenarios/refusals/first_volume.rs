@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 
 use super::strict::{expect_refusal, workspace};
-use crate::lab::{Incus, Kind, Lab, POOL};
+use crate::lab::{Incus, Kind, Lab};
 use crate::scenario::Context;
 use crate::scenarios::exec_in;
 

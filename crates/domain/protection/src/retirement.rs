@@ -121,7 +121,16 @@ pub fn of_destroyed(
     };
     Retire {
         successor: None,
-        rename: rename(unit, volume, point, None, now),
+        rename: rename(
+            unit,
+            volume,
+            Retirement {
+                point,
+                since: now,
+                successor: None,
+                outage: None,
+            },
+        ),
     }
 }
 
@@ -152,10 +161,53 @@ fn with_successor(site: &Site, unit: &Unit, volume: &StoredVolume, mut point: Po
     let lineage = live.map(Lineage::of).unwrap_or_default();
     let unmarked = live.filter(|live| !live.config.contains_key(LINEAGE));
     let keys = [(LINEAGE.to_owned(), lineage.id.clone())];
+    let retirement = Retirement {
+        outage: outage_since(site, unit, volume, point.at),
+        point,
+        since: site.now,
+        successor: Some(lineage),
+    };
     Retire {
         successor: unmarked.map(|live| (live.clone(), keys.into())),
-        rename: rename(unit, volume, point, Some(lineage), site.now),
+        rename: rename(unit, volume, retirement),
     }
+}
+
+/// For a standby's copy whose set began at `began`: returns the rescue point of the first failover since then.
+fn outage_since(site: &Site, unit: &Unit, volume: &StoredVolume, began: Moment) -> Option<String> {
+    Role::Standby.set_of(volume)?;
+    let points = site.fleet.data_of(unit)?.newest(PointKind::Rescue);
+    let first = points
+        .filter(|point| point.is_from_outage && point.at > began)
+        .last()?;
+    has_old_data(&site.fleet, &site.volumes, volume, &first.id).then(|| first.id.clone())
+}
+
+/// Returns the rescue volume that the failover `outage` has made of the origin of `volume`.
+pub(crate) fn outage_rescue<'a>(
+    fleet: &Fleet,
+    volumes: &'a [StoredVolume],
+    volume: &StoredVolume,
+    outage: &str,
+) -> Option<&'a StoredVolume> {
+    let mut points = fleet.data.values().flat_map(|(_, record)| &record.points);
+    let point = points.find(|point| point.id == outage)?;
+    let mut sources = point.volumes.iter();
+    point.holder(
+        sources.find(|source| volume.config.get(ORIGIN) == Some(&source.name))?,
+        volumes,
+    )
+}
+
+/// Whether the data that the failover `outage` has left is in a rescue volume, or on a member that may still return.
+pub(crate) fn has_old_data(
+    fleet: &Fleet,
+    volumes: &[StoredVolume],
+    volume: &StoredVolume,
+    outage: &str,
+) -> bool {
+    let mut stale = fleet.data.values().flat_map(|(_, record)| &record.stale);
+    stale.any(|stale| stale.id == outage) || outage_rescue(fleet, volumes, volume, outage).is_some()
 }
 
 /// Describes the data in `volume`, with the keys of the volume `live`.
@@ -185,13 +237,8 @@ fn new_id(volume: &StoredVolume, now: Moment) -> String {
     format!("{}{:03}", now.0, stable_hash(prefix) % 1000)
 }
 
-fn rename(
-    unit: &Unit,
-    volume: &StoredVolume,
-    mut point: Point,
-    successor: Option<Lineage>,
-    since: Moment,
-) -> Rename {
+fn rename(unit: &Unit, volume: &StoredVolume, mut retirement: Retirement) -> Rename {
+    let point = &mut retirement.point;
     let origin = volume.config.get(ORIGIN).unwrap_or(&volume.name);
     let suffix = if is_root_disk(origin) { SUFFIX } else { "" };
     let prefix = VolumeCopy::prefix(Role::Retired, &point.id);
@@ -203,11 +250,6 @@ fn rename(
         (DATA_OF.to_owned(), unit.key()),
         (ORIGIN.to_owned(), origin.clone()),
     ]);
-    let retirement = Retirement {
-        point,
-        since,
-        successor,
-    };
     keys.extend(retirement.keys());
     Rename {
         volume: volume.clone(),

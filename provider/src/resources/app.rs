@@ -288,6 +288,14 @@ impl App {
         self.deposed.record(plan);
         self.session.in_state.add(Unit::App, plan.prior);
         plan::plan(plan, is_isolated);
+        // Plan a refused rename as an update. With `create_before_destroy`, nothing could refuse a replacement in time.
+        if self.session.strict.is_on()
+            && plan.is_update()
+            && !refusals::given_up(plan.config, plan.prior).is_empty()
+        {
+            plan.requires_replace.clear();
+            plan.set_unknown("revision");
+        }
         successor::note_successor(&self.session, plan);
         successor::note_rename(&self.session, plan, renamed);
         if plan.attr_changed("image") {

@@ -98,6 +98,9 @@ pub(super) fn data(context: &Context) -> Result<()> {
         .says_not("exists already")?;
     expect_refusal(&workspace, &app("db", "files", &of_path), &of_data)?;
     expect_refusal(&workspace, &app("pg", "data", &of_path), &of_data)?;
+    let first = format!("{of_path}\nlifecycle {{ create_before_destroy = true }}");
+    expect_refusal(&workspace, &app("pg", "data", &first), &of_data)?;
+    ensure!(observer.workloads("pg")?.is_empty(), "an empty twin runs");
     let edited = |more: &str, old: &str, new: &str| app("db", "data", more).replace(old, new);
     expect_refusal(&workspace, &edited(&of_path, "/kept", "/other"), &of_data)?;
     expect_refusal(&workspace, &edited(&of_path, "volumes ", "# "), &of_data)?;

@@ -232,10 +232,17 @@ pub(crate) fn of_mounts(session: &Session, config: &Value, found: Vec<LeftBehind
     refusals.chain(accepted.into_iter().map(warning)).collect()
 }
 
+/// Returns the volumes that a change leaves behind, except those of `start_without`.
+pub(crate) fn given_up(config: &Value, prior: &Value) -> Vec<String> {
+    let layouts = layout(config).zip(layout(prior));
+    let mut left = layouts.map_or_else(Vec::new, |(new, before)| new.given_up(&before));
+    left.retain(|name| !consent::is_given(config, name));
+    left
+}
+
 async fn of_rename(session: &Session, config: &Value, prior: &Value) -> Option<Diagnostic> {
     let (new, before) = (layout(config)?, layout(prior)?);
-    let mut left = new.given_up(&before);
-    left.retain(|name| !consent::is_given(config, name));
+    let left = given_up(config, prior);
     left.first()?;
     let snapshot = match session.cluster() {
         Ok(cluster) => session.look(&cluster).await.ok(),

@@ -145,7 +145,7 @@ impl Layout {
                 .map(|(new, old)| (new.name.as_str(), old.name.as_str()))
                 .unzip();
             let state = if stored.iter().any(|one| new.contains(&one.name.as_str())) {
-                "with what is in there already. To replace that with its present data"
+                "with what is in there already. That is right if you undo a rename. Only to replace it with the present data"
             } else {
                 "and starts empty. To bring the data along"
             };

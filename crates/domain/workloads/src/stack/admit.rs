@@ -167,7 +167,8 @@ pub fn other_owner(name: &str, is_in_state: bool) -> Issue {
         format!("Stack {name} exists already and belongs to another configuration"),
         format!(
             "To manage the stack here, import it (ADDRESS is the address of this resource), then apply again:\n\n{forget}  tofu \
-             import ADDRESS {name}\n\nOtherwise choose another name. Nothing was changed."
+             import ADDRESS {name}\n\nIf you have undone a rename of the stack, run `tofu state rm ADDRESS` first. If you \
+             have renamed only the resource, add a `moved` block instead. Otherwise choose another name. Nothing was changed."
         ),
     )
 }

@@ -25,10 +25,10 @@ pub struct Retirement {
     pub since: Moment,
     /// The live volume that had the newer data when this one was retired. `None` if the user has discarded the data.
     pub successor: Option<Lineage>,
-    /// For a standby's copy from before a failover: the id of that failover's rescue point. The last refresh may have
-    /// brought writes that the failover didn't use, and that otherwise only the old member has.
+    /// For a standby's copy from before a failover or a restore: the id of the rescue point with the data that was
+    /// replaced then. The copy has writes that the live volume lacks, and that otherwise only this point has.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub outage: Option<String>,
+    pub replaced: Option<String>,
 }
 
 /// Identifies a live volume across moves. A restore, a failover and a new, empty volume each begin another lineage.

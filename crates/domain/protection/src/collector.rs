@@ -17,7 +17,7 @@ use domain_fleet::volume_config::Config;
 use domain_fleet::volume_copy::{ORIGIN, Role, StoredVolume, counter};
 use domain_spec::value::moment::Moment;
 
-use crate::retirement::{LIFETIME, has_old_data, live_volume, outage_rescue};
+use crate::retirement::{LIFETIME, has_old_data, live_volume, replaced_volume};
 use crate::{disposal, report};
 
 /// The time between two runs of the collector in the agent.
@@ -167,13 +167,13 @@ fn is_healthy(site: &Site) -> bool {
 }
 
 /// Whether `set` may hold the last copy of some data, because the successor of one of its volumes is gone, or the
-/// old member of a failover.
+/// data that a failover or a restore has replaced.
 pub fn is_last_holder(fleet: &Fleet, volumes: &[StoredVolume], set: &RetiredSet) -> bool {
     set.volumes.iter().any(|(volume, retirement)| {
         let lineage = retirement.successor.as_ref();
-        let mut outage = retirement.outage.iter();
+        let mut replaced = retirement.replaced.iter();
         lineage.is_some_and(|lineage| successor(fleet, volumes, volume, lineage).is_none())
-            || outage.any(|outage| !has_old_data(fleet, volumes, volume, outage))
+            || replaced.any(|replaced| !has_old_data(fleet, volumes, volume, replaced))
     })
 }
 
@@ -213,10 +213,10 @@ pub fn releases(
         let is_successor =
             |lineage: &mut Lineage| successor(fleet, volumes, &volume, lineage) == Some(deleted);
         let is_given_up = retirement.successor.take_if(is_successor).is_some();
-        let is_rescue = |outage: &mut String| {
-            is_given_up || outage_rescue(fleet, volumes, &volume, outage) == Some(deleted)
+        let is_rescue = |replaced: &mut String| {
+            is_given_up || replaced_volume(fleet, volumes, &volume, replaced) == Some(deleted)
         };
-        let is_released = retirement.outage.take_if(is_rescue).is_some();
+        let is_released = retirement.replaced.take_if(is_rescue).is_some();
         (is_given_up || is_released).then(|| (volume, retirement.keys()))
     };
     retired

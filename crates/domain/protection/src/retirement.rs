@@ -128,7 +128,7 @@ pub fn of_destroyed(
                 point,
                 since: now,
                 successor: None,
-                outage: None,
+                replaced: None,
             },
         ),
     }
@@ -162,7 +162,7 @@ fn with_successor(site: &Site, unit: &Unit, volume: &StoredVolume, mut point: Po
     let unmarked = live.filter(|live| !live.config.contains_key(LINEAGE));
     let keys = [(LINEAGE.to_owned(), lineage.id.clone())];
     let retirement = Retirement {
-        outage: outage_since(site, unit, volume, point.at),
+        replaced: replaced_since(site, unit, volume, point.at),
         point,
         since: site.now,
         successor: Some(lineage),
@@ -173,25 +173,30 @@ fn with_successor(site: &Site, unit: &Unit, volume: &StoredVolume, mut point: Po
     }
 }
 
-/// For a standby's copy whose set began at `began`: returns the rescue point of the first failover since then.
-fn outage_since(site: &Site, unit: &Unit, volume: &StoredVolume, began: Moment) -> Option<String> {
+/// For a standby's copy whose set began at `began`: returns the rescue point of the first failover or restore since then.
+fn replaced_since(
+    site: &Site,
+    unit: &Unit,
+    volume: &StoredVolume,
+    began: Moment,
+) -> Option<String> {
     Role::Standby.set_of(volume)?;
     let points = site.fleet.data_of(unit)?.newest(PointKind::Rescue);
     let first = points
-        .filter(|point| point.is_from_outage && point.at > began)
+        .filter(|point| point.snapshot.is_none() && !point.is_retired && point.at > began)
         .last()?;
     has_old_data(&site.fleet, &site.volumes, volume, &first.id).then(|| first.id.clone())
 }
 
-/// Returns the rescue volume that the failover `outage` has made of the origin of `volume`.
-pub(crate) fn outage_rescue<'a>(
+/// Returns the rescue volume that the point `replaced` has for the origin of `volume`.
+pub(crate) fn replaced_volume<'a>(
     fleet: &Fleet,
     volumes: &'a [StoredVolume],
     volume: &StoredVolume,
-    outage: &str,
+    replaced: &str,
 ) -> Option<&'a StoredVolume> {
     let mut points = fleet.data.values().flat_map(|(_, record)| &record.points);
-    let point = points.find(|point| point.id == outage)?;
+    let point = points.find(|point| point.id == replaced)?;
     let mut sources = point.volumes.iter();
     point.holder(
         sources.find(|source| volume.config.get(ORIGIN) == Some(&source.name))?,
@@ -199,15 +204,16 @@ pub(crate) fn outage_rescue<'a>(
     )
 }
 
-/// Whether the data that the failover `outage` has left is in a rescue volume, or on a member that may still return.
+/// Whether the data of the point `replaced` is in a rescue volume, or on a member that may still return.
 pub(crate) fn has_old_data(
     fleet: &Fleet,
     volumes: &[StoredVolume],
     volume: &StoredVolume,
-    outage: &str,
+    replaced: &str,
 ) -> bool {
     let mut stale = fleet.data.values().flat_map(|(_, record)| &record.stale);
-    stale.any(|stale| stale.id == outage) || outage_rescue(fleet, volumes, volume, outage).is_some()
+    stale.any(|stale| stale.id == replaced)
+        || replaced_volume(fleet, volumes, volume, replaced).is_some()
 }
 
 /// Describes the data in `volume`, with the keys of the volume `live`.

@@ -170,6 +170,18 @@ impl Control {
         state.volumes.iter().map(StoredVolume::of).collect()
     }
 
+    /// Counts a torn snapshot of the volumes of a set as complete, because a user has accepted its files as they are.
+    pub fn accept_snapshot(&self, set: &str, snapshot: &str) {
+        let mut state = self.0.state();
+        for volume in state
+            .volumes
+            .iter_mut()
+            .filter(|one| one.name.contains(set))
+        {
+            volume.accept_snapshot(snapshot);
+        }
+    }
+
     /// Fills a member's local pools, so that snapshots and copies there fail. Writes still succeed.
     pub fn fill_pool(&self, member: &str) {
         self.0.state().set_full(member, true);

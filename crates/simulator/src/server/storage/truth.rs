@@ -48,6 +48,16 @@ impl StoredVolume {
     }
 }
 
+impl Volume {
+    /// Counts the snapshot `name` as complete, unless its data has never arrived.
+    pub(in crate::server) fn accept_snapshot(&mut self, name: &str) {
+        let snapshots = self.snapshots.iter_mut().filter(|one| one.name == name);
+        for data in snapshots.filter_map(|one| one.data.as_mut()) {
+            data.is_complete = true;
+        }
+    }
+}
+
 impl StoredSnapshot {
     fn of(snapshot: &Snapshot) -> Self {
         let data = snapshot.data.clone().unwrap_or_default();

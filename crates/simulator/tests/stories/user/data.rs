@@ -119,6 +119,9 @@ impl User {
             if let Some(backup) = points.iter().rfind(|one| one.kind == PointKind::Backup) {
                 return Box::pin(self.restore(app, Some(backup))).await;
             }
+            if let Some((set, snapshot)) = point.set.as_ref().zip(point.snapshot.as_ref()) {
+                self.world.control.accept_snapshot(set, snapshot);
+            }
         }
         if printed.contains("returns to the current data") {
             let mut checks = self.world.checks.borrow_mut();

@@ -1,0 +1,16 @@
+# A restore replaces the data, and the member with its rescue volume is removed.
+{"driver":"Zfs","has_auto_failover":true,"has_networks":false,"has_two_volumes":false,"is_pinned":false,"keeps_root_disk":false}
+[{"Seconds":0},{"Stop":"Db"}]
+[{"Change":["\"freeze\"",0]},{"FillPool":[{"Target":"Db"},40]}]
+[{"Seconds":0},"RemoveAgent"]
+[{"Seconds":3},{"PowerCut":[{"Source":"Db"},26]}]
+[{"Seconds":5},"AddAgent"]
+[{"Phase":["switching",34]},{"FillPool":[{"Third":"Db"},40]}]
+[{"Phase":["copying",4]},{"Restore":["Db","backup"]}]
+[{"Seconds":10},{"Move":["Db",{"Third":"Db"}]}]
+[{"Seconds":0},{"Move":["Db",{"Target":"Db"}]}]
+[{"Seconds":10},"RemoveAgent"]
+[{"Seconds":3},{"PullCable":[{"Source":"Db"},35]}]
+[{"Seconds":5},"AddAgent"]
+[{"Phase":["starting",0]},{"Apply":["Db","V2"]}]
+[{"Request":5},{"Remove":["Acting",40]}]

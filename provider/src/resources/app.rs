@@ -106,6 +106,14 @@ impl Resource for App {
         (plan.planned, plan.private) = (filled.planned, filled.private);
         plan.requires_replace.extend(filled.requires_replace);
         plan.diagnostics.extend(filled.diagnostics);
+        // Plan a refused rename as an update. With `create_before_destroy`, nothing could refuse a replacement in time.
+        if self.session.strict.is_on()
+            && plan.is_update()
+            && !refusals::given_up(plan.config, plan.prior).is_empty()
+        {
+            plan.requires_replace.clear();
+            plan.set_unknown("revision");
+        }
     }
 
     async fn check_destroy(&self, prior: &Value, _call: &Call) -> Diagnostics {
@@ -288,14 +296,6 @@ impl App {
         self.deposed.record(plan);
         self.session.in_state.add(Unit::App, plan.prior);
         plan::plan(plan, is_isolated);
-        // Plan a refused rename as an update. With `create_before_destroy`, nothing could refuse a replacement in time.
-        if self.session.strict.is_on()
-            && plan.is_update()
-            && !refusals::given_up(plan.config, plan.prior).is_empty()
-        {
-            plan.requires_replace.clear();
-            plan.set_unknown("revision");
-        }
         successor::note_successor(&self.session, plan);
         successor::note_rename(&self.session, plan, renamed);
         if plan.attr_changed("image") {

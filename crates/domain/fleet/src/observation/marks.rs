@@ -17,6 +17,9 @@ pub const AUTOSTART_KEY: &str = "user.homelab-ops.autostart";
 /// up to date.
 pub const LAN_ADDRESS: &str = "user.homelab-ops.lan-address";
 
+/// The NIC setting that keeps a workload from sending with another MAC address than the one that its lease guards.
+pub const MAC_FILTERING: &str = "security.mac_filtering";
+
 /// The name of the temporary proxy device for health checks.
 pub const CHECK_DEVICE: &str = "homelab-check";
 

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use domain_fleet::facts::Facts;
+use domain_fleet::observation::marks::MAC_FILTERING;
 use domain_fleet::unit::Unit;
 use domain_spec::app::declared::Declared;
 use domain_spec::app::device::{device_path, devices_of_profiles, is_true};
@@ -12,8 +13,6 @@ use domain_spec::app::{AppSpec, Kind, VolumeClass};
 use domain_spec::protection::declared::at;
 use domain_spec::value::issue::{Issue, Step, element};
 use domain_workloads::rollout::relocation::ties;
-
-const MAC_FILTERING: &str = "security.mac_filtering";
 
 /// A property that prevents the failover, such as "has the proxy device web", and a text with the reason and the
 /// remedy.

@@ -3,14 +3,12 @@
 
 use std::collections::BTreeMap;
 
+use domain_fleet::observation::marks::MAC_FILTERING;
 use domain_fleet::observation::{Nics, marks};
 use domain_spec::app::device::{Devices, is_true};
 use domain_spec::app::oci::raw_lxc;
 use domain_spec::hook::{Hook, Mark, Script, one_line};
 use domain_spec::service::stable_hash;
-
-/// Without this setting, a workload could bypass its guard by sending from another MAC address.
-const MAC_FILTERING: &str = "security.mac_filtering";
 
 const TABLE: &str = include_str!("lease.nft");
 const OWNED_TABLE: &str = include_str!("lease_owned.nft");

@@ -2,11 +2,13 @@
 //!
 //! The request that writes the new settings also saves the previous ones, so any later process can revert it.
 
-use domain_fleet::observation::marks::{AUTOSTART_KEY, CHECK_DEVICE};
+use domain_fleet::observation::marks::{AUTOSTART_KEY, CHECK_DEVICE, MAC_FILTERING};
 use domain_fleet::root_disk::kept::{PREVIOUS, REVERT_RESTARTS};
 use domain_fleet::volume_config::Config;
+use domain_spec::app::oci::raw_lxc;
 use domain_spec::app::root_disk::RESTART_HASH;
 use domain_spec::app::{KEY_PREFIX, key};
+use domain_spec::hook::Mark;
 use serde::{Deserialize, Serialize};
 
 use super::{Machine, Settings, is_of_incus, marks};
@@ -101,7 +103,44 @@ impl Machine {
         if self.own.config.contains_key(AUTOSTART_KEY) {
             self.retain_keys(&mut new, &[AUTOSTART, AUTOSTART_KEY]);
         }
+        self.retain_lease_guard(&mut new);
         new
+    }
+
+    /// Keeps the hook and the MAC filters of a network lease. The workload keeps its name, so a failover still counts
+    /// on them. Only the agent removes them.
+    fn retain_lease_guard(&self, new: &mut Settings) {
+        let lines = |settings: &Settings| {
+            let text = settings.config.get(raw_lxc::KEY);
+            Vec::from_iter(
+                text.into_iter()
+                    .flat_map(|text| text.lines())
+                    .map(str::to_owned),
+            )
+        };
+        let Some(hook) = lines(&self.own)
+            .into_iter()
+            .find(|line| Mark::LEASE.is_on(line))
+        else {
+            return;
+        };
+        let others = lines(new)
+            .into_iter()
+            .filter(|line| !Mark::LEASE.is_on(line));
+        let text = Vec::from_iter(others.chain([hook])).join("\n");
+        new.config.insert(raw_lxc::KEY.to_owned(), text);
+        for (name, device) in &mut new.devices {
+            let filter = self
+                .own
+                .devices
+                .get(name)
+                .and_then(|own| own.get_key_value(MAC_FILTERING));
+            if let Some((key, value)) =
+                filter.filter(|_| device.get("type").is_some_and(|kind| kind == "nic"))
+            {
+                device.insert(key.clone(), value.clone());
+            }
+        }
     }
 
     fn with_previous(&self, mut new: Settings, files: Vec<SavedFile>, restarts: bool) -> Settings {

@@ -25,10 +25,10 @@ pub struct Retirement {
     pub since: Moment,
     /// The live volume that had the newer data when this one was retired. `None` if the user has discarded the data.
     pub successor: Option<Lineage>,
-    /// For a standby's copy from before a failover or a restore: the id of the rescue point with the data that was
-    /// replaced then. The copy has writes that the live volume lacks, and that otherwise only this point has.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub replaced: Option<String>,
+    /// For a standby's copy: the ids of the rescue points with data that a failover or a restore has replaced. The copy
+    /// may have writes that the live volume lacks, and that otherwise only such a point has.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub replaced: Vec<String>,
 }
 
 /// Identifies a live volume across moves. A restore, a failover and a new, empty volume each begin another lineage.

@@ -213,10 +213,10 @@ pub fn releases(
         let is_successor =
             |lineage: &mut Lineage| successor(fleet, volumes, &volume, lineage) == Some(deleted);
         let is_given_up = retirement.successor.take_if(is_successor).is_some();
-        let is_rescue = |replaced: &mut String| {
-            is_given_up || replaced_volume(fleet, volumes, &volume, replaced) == Some(deleted)
+        let is_gone = |id: &mut String| {
+            is_given_up || replaced_volume(fleet, volumes, &volume, id) == Some(deleted)
         };
-        let is_released = retirement.replaced.take_if(is_rescue).is_some();
+        let is_released = retirement.replaced.extract_if(.., is_gone).count() > 0;
         (is_given_up || is_released).then(|| (volume, retirement.keys()))
     };
     retired

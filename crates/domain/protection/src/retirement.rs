@@ -128,7 +128,7 @@ pub fn of_destroyed(
                 point,
                 since: now,
                 successor: None,
-                replaced: None,
+                replaced: Vec::new(),
             },
         ),
     }
@@ -162,7 +162,7 @@ fn with_successor(site: &Site, unit: &Unit, volume: &StoredVolume, mut point: Po
     let unmarked = live.filter(|live| !live.config.contains_key(LINEAGE));
     let keys = [(LINEAGE.to_owned(), lineage.id.clone())];
     let retirement = Retirement {
-        replaced: replaced_since(site, unit, volume, point.at),
+        replaced: replaced_points(site, unit, volume),
         point,
         since: site.now,
         successor: Some(lineage),
@@ -173,19 +173,22 @@ fn with_successor(site: &Site, unit: &Unit, volume: &StoredVolume, mut point: Po
     }
 }
 
-/// For a standby's copy whose set began at `began`: returns the rescue point of the first failover or restore since then.
-fn replaced_since(
-    site: &Site,
-    unit: &Unit,
-    volume: &StoredVolume,
-    began: Moment,
-) -> Option<String> {
-    Role::Standby.set_of(volume)?;
-    let points = site.fleet.data_of(unit)?.newest(PointKind::Rescue);
-    let first = points
-        .filter(|point| point.snapshot.is_none() && !point.is_retired && point.at > began)
-        .last()?;
-    has_old_data(&site.fleet, &site.volumes, volume, &first.id).then(|| first.id.clone())
+/// For a standby's copy: returns the rescue points of all failovers and restores that still have their data. Their
+/// times can't tell which came after the copy, because they are from the clock of the user's computer.
+fn replaced_points(site: &Site, unit: &Unit, volume: &StoredVolume) -> Vec<String> {
+    let record = site
+        .fleet
+        .data_of(unit)
+        .filter(|_| Role::Standby.set_of(volume).is_some());
+    let points = record
+        .into_iter()
+        .flat_map(|record| record.newest(PointKind::Rescue));
+    let replaced = points.filter(|point| {
+        point.snapshot.is_none()
+            && !point.is_retired
+            && has_old_data(&site.fleet, &site.volumes, volume, &point.id)
+    });
+    replaced.map(|point| point.id.clone()).collect()
 }
 
 /// Returns the rescue volume that the point `replaced` has for the origin of `volume`.

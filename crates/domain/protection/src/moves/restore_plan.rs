@@ -191,7 +191,7 @@ impl RestoreRequest {
                 && point.volumes.iter().all(|one| one.name != **origin)
         });
         missing.map_or(Ok(()), |origin| {
-            Err(format!("{point} lacks volume {origin}, which was still being retired. Run the command again"))
+            Err(format!("{point} lacks volume {origin}. If a move is running, run this again after it. Otherwise restore one volume with --into"))
         })
     }
 

@@ -53,12 +53,9 @@ pub async fn run_task(
         Task::Join(_) | Task::ContinueReboot | Task::Run(_) => Deadline::new(stop, Duration::MAX),
         _ => attempt_deadline(None, stop),
     };
-    let actor = Actor::Agent(Box::new(acting));
     let context = Context {
-        guest: domain_workloads::guest::Expectations::default(),
-        cluster,
-        actor,
-        deadline,
+        actor: Actor::Agent(Box::new(acting)),
+        ..Context::new(&cluster, &deadline)
     };
     match execute(&context, &changes, task, backoff).await {
         Ok(()) => requeue.on_success,

@@ -7,6 +7,7 @@ pub(crate) mod fence;
 pub(crate) mod journal;
 pub mod nic;
 pub mod retry;
+pub mod start_gate;
 pub mod tunnels;
 
 use crate::clock;
@@ -16,6 +17,7 @@ use crate::context::dialer::Dialer;
 use deadline::Deadline;
 use domain_fleet::store::history::Author;
 use domain_workloads::guest::Expectations;
+use start_gate::StartGate;
 
 #[derive(Clone)]
 pub struct Context {
@@ -25,6 +27,8 @@ pub struct Context {
     /// What the guest of a new virtual machine must provide before the machine gets the traffic. Only a strict apply
     /// sets this, so these checks can't fail a repair or a failover.
     pub guest: Expectations,
+    /// Holds back the starts of a rollout until the apps that it needs are up. Only a move closes it.
+    pub start_gate: StartGate,
 }
 
 #[derive(Debug, Clone)]
@@ -43,15 +47,14 @@ impl Context {
             actor: Actor::User,
             deadline: deadline.clone(),
             guest: Expectations::default(),
+            start_gate: StartGate::opened(),
         }
     }
 
     pub(crate) fn with_cluster(&self, cluster: Cluster) -> Self {
         Self {
             cluster,
-            actor: self.actor.clone(),
-            deadline: self.deadline.clone(),
-            guest: self.guest.clone(),
+            ..self.clone()
         }
     }
 

@@ -48,14 +48,14 @@ pub(crate) fn until_ready<'a>(
             if left.is_empty() {
                 return;
             }
-            sleep(poll_interval(snapshot.listing.latency).max(PROBE_INTERVAL)).await;
+            sleep(poll_interval(snapshot.listing.latency)).await;
         }
     })
 }
 
 /// Returns the pause between two reads of a starting app. It grows while Incus is slow, to leave it time for the start.
-pub(crate) fn poll_interval(latency: Duration) -> Duration {
-    (latency * 2).clamp(PROBE_INTERVAL / 4, PROBE_INTERVAL * 5)
+fn poll_interval(latency: Duration) -> Duration {
+    (latency * 2).clamp(PROBE_INTERVAL, PROBE_INTERVAL * 5)
 }
 
 /// Whether `app` is on its way up. Runs its health check, because after a boot nothing else has run it yet.

@@ -43,10 +43,10 @@ impl<'a, T: Ord + Clone> Sequencer<'a, T> {
         result
     }
 
-    /// Lets the items that wait for `item` begin, even if its work goes on.
-    pub(crate) fn end(&self, item: &T, has_succeeded: bool) {
+    /// Lets the items that wait for `item` begin.
+    fn end(&self, item: &T, has_succeeded: bool) {
         self.ended.send_modify(|ended| {
-            ended.entry(item.clone()).or_insert(has_succeeded);
+            ended.insert(item.clone(), has_succeeded);
         });
     }
 

@@ -3,9 +3,10 @@
 //! Each wait is bounded. Afterwards the app starts without its need, and the agent starts it again if it exits.
 
 use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
 
 use domain_fleet::moves::Phase;
-use domain_fleet::observation::{Observation, Status, Workload};
+use domain_fleet::observation::{Observation, Probe, Status, Workload};
 use domain_fleet::store::{AppRecord, Fleet};
 use domain_fleet::view::FleetView;
 use domain_spec::app::{AppSpec, Check, Kind};
@@ -44,6 +45,23 @@ pub fn is_failing_over(fleet: &Fleet, app: &str) -> bool {
 pub fn running(observation: &Observation) -> impl Iterator<Item = &Workload> {
     let workloads = observation.workloads.iter();
     workloads.filter(|one| one.status == Status::Running)
+}
+
+/// The start times that one rollout has seen, by workload.
+#[derive(Debug, Default)]
+pub struct Starts(BTreeMap<String, BTreeSet<String>>);
+
+impl Starts {
+    /// Adds the starts in `observation`. Returns whether the apps that need this one may start: a workload has passed a
+    /// check, or has restarted twice. A workload that keeps exiting may depend on an app that starts after it.
+    pub fn is_up(&mut self, observation: &Observation, probes: &BTreeMap<String, Probe>) -> bool {
+        for workload in observation.workloads.iter().filter(|one| one.ever_started) {
+            let starts = self.0.entry(workload.name.clone()).or_default();
+            starts.insert(workload.started_at.clone());
+        }
+        probes.values().any(|probe| *probe == Probe::Healthy)
+            || self.0.values().any(|starts| starts.len() > 2)
+    }
 }
 
 /// Whether the workload has passed a check of a rollout since its last start.

@@ -264,6 +264,7 @@ pub(crate) async fn provision(
 
 impl Template<'_> {
     async fn start(&self, name: &str, volumes: &[AttachedVolume]) -> Result<(), Error> {
+        self.fence.context.start_gate.until_open().await;
         let start = Box::pin(self.prepare_and_start(name, volumes));
         Box::pin(shared_network::around_start(
             &self.fence,
@@ -354,6 +355,7 @@ impl Template<'_> {
             && !self.spec.has_host_names()
             && !self.spec.has_shares()
             && !container::needs_preparation(self.spec, &self.render.target)
+            && self.fence.context.start_gate.is_open()
             && may_overlap;
         (post, rendered.files)
     }

@@ -332,6 +332,21 @@ async fn after_a_failover_a_client_waits_for_its_database() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_failover_creates_a_client_while_its_database_starts() {
+    let site = with_needs(with_standby()).await;
+    let (is_ready, home) = (keep_db_unready(&site), site.member_of("db"));
+    site.control.power_off(&home);
+    site.fence(&home).await;
+    sleep(seconds(60)).await;
+    let created = site.instances_of("web").into_iter();
+    let created = Vec::from_iter(created.filter(|one| one.member != home));
+    assert!(runs(&site, "db") && created.len() == 1 && !created[0].runs);
+    is_ready.store(true, Ordering::Relaxed);
+    sleep(seconds(3)).await;
+    assert!(runs(&site, "web"));
+}
+
+#[tokio::test(start_paused = true)]
 async fn after_a_failover_a_client_waits_for_a_database_outside_its_stack() {
     let (site, mut db) = (Site::with(&[]).await, spec("db", "v1"));
     (db.protection, db.placement) = (with_standby(), Some(Placement::on_member("m2")));

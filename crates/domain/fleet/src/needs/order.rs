@@ -71,11 +71,6 @@ impl<T: Ord + Clone> Order<T> {
         let found = self.0.iter().find(|(one, _)| one == item);
         found.into_iter().flat_map(|(_, awaited)| awaited)
     }
-
-    /// Whether another item waits for `item`.
-    pub fn is_awaited(&self, item: &T) -> bool {
-        self.0.iter().any(|(_, awaited)| awaited.contains(item))
-    }
 }
 
 #[cfg(test)]

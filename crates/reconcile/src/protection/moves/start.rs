@@ -1,29 +1,26 @@
 //! The phases of a move that unlock the entries, and roll the apps out on the member that has the live data.
 
 use core::time::Duration;
-use std::collections::BTreeSet;
 
 use domain_fleet::moves::MoveRecord;
 use domain_fleet::moves::lock::Starter;
-use domain_fleet::observation::Status;
 use domain_fleet::site::Site;
-use domain_fleet::store::rollout_record::RolloutRecord;
 use domain_fleet::unit::Unit;
-use domain_workloads::rollout::PROBE_INTERVAL;
 use domain_workloads::rollout::policy::Scope;
 use futures_util::FutureExt as _;
-use futures_util::future::join_all;
-use tokio::time::sleep;
+use futures_util::future::{join, join_all};
 use tracing::Instrument as _;
 
 use super::mover::Mover;
+use crate::context::Context;
 use crate::context::retry::retry_transient;
+use crate::context::start_gate::StartGate;
 use crate::error::{Error, StoreError};
 use crate::observe::facts;
 use crate::protection::moves::RolloutError;
 use crate::rollout::resume::resume_with_known_facts;
 use crate::sequencer::Sequencer;
-use crate::{needs, observe, store};
+use crate::{needs, store};
 
 /// The maximum age of the cached pools, networks and profiles that the rollouts of a move use.
 const MAX_FACTS_AGE: Duration = Duration::from_secs(10);
@@ -56,7 +53,7 @@ impl Mover<'_> {
         Ok(site)
     }
 
-    /// Starts each app once the apps that it needs are healthy.
+    /// Creates the workloads of all apps together, and starts each one once the apps that it needs are up.
     async fn start_apps(&self, site: &Site) -> Result<(), Error> {
         let (cluster, fleet) = (&self.context.cluster, &site.fleet);
         let starter = self.record.starter(site);
@@ -73,23 +70,26 @@ impl Mover<'_> {
             &Sequencer::new(order),
             &Vec::from_iter(order.items().cloned()),
         );
-        let start = |index: usize| {
-            let app = &apps[index];
-            sequencer.run(app, async move {
+        let start = |index: usize| async move {
+            let (app, start_gate) = (&apps[index], &StartGate::closed());
+            let context = &Context {
+                start_gate: start_gate.clone(),
+                ..self.context.clone()
+            };
+            let ordering = sequencer.run(app, async {
                 // A need in another unit may be failing over at the same time.
                 if self.record.abandons() && starter != Starter::Agent {
-                    needs::until_ready(&self.context, &fleet.app(app), apps).await;
+                    needs::until_ready(context, &fleet.app(app), apps).await;
                 }
-                let mut rollout = Box::pin(self.take_over_app(app, starter));
-                tokio::select! {
-                    biased;
-                    result = &mut rollout => result,
-                    () = self.until_healthy(app), if order.is_awaited(app) => {
-                        sequencer.end(app, true);
-                        rollout.await
-                    }
-                }
-            })
+                start_gate.open();
+                start_gate.until_up().await;
+            });
+            let rollout = async {
+                let result = Box::pin(self.take_over_app(context, app, starter)).await;
+                start_gate.report_up();
+                result
+            };
+            join(ordering, rollout).await.1
         };
         join_all((0..apps.len()).map(start))
             .await
@@ -100,9 +100,14 @@ impl Mover<'_> {
     /// Starts an app, with retries. If the user has taken over the move, the previous process may still be rolling the
     /// app out, and may write a rollout record first. That process stops at the first write that it loses, so the new
     /// owner retries.
-    async fn take_over_app(&self, app: &str, starter: Starter) -> Result<(), Error> {
+    async fn take_over_app(
+        &self,
+        context: &Context,
+        app: &str,
+        starter: Starter,
+    ) -> Result<(), Error> {
         for _ in 1..ATTEMPTS {
-            match Box::pin(self.start_app(app, starter)).await {
+            match Box::pin(self.start_app(context, app, starter)).await {
                 Err(Error::Store(StoreError::RecordTaken { .. }))
                     if self.context.agent().is_none() =>
                 {
@@ -111,10 +116,10 @@ impl Mover<'_> {
                 result => return result,
             }
         }
-        Box::pin(self.start_app(app, starter)).await
+        Box::pin(self.start_app(context, app, starter)).await
     }
 
-    async fn start_app(&self, app: &str, starter: Starter) -> Result<(), Error> {
+    async fn start_app(&self, context: &Context, app: &str, starter: Starter) -> Result<(), Error> {
         let cluster = &self.context.cluster;
         let mut record = retry_transient(|| store::read_fleet(cluster))
             .await?
@@ -129,7 +134,7 @@ impl Mover<'_> {
         if starter == Starter::Agent {
             return Ok(());
         }
-        resume_with_known_facts(&self.context, app, &record, Scope::Declared)
+        resume_with_known_facts(context, app, &record, Scope::Declared)
             .instrument(tracing::error_span!("app", name = %app))
             .boxed()
             .await?;
@@ -146,37 +151,5 @@ impl Mover<'_> {
             .into());
         }
         Ok(())
-    }
-
-    /// Waits until a workload of `app` on the member with the live data has passed a health check, or keeps exiting. A
-    /// workload that keeps exiting may depend on an app that starts after it.
-    async fn until_healthy(&self, app: &str) {
-        let mut starts = BTreeSet::new();
-        let mut pause = PROBE_INTERVAL;
-        // An old workload and the first start account for two start times. A third means that the workload has
-        // restarted.
-        while starts.len() <= 2 {
-            sleep(pause).await;
-            pause = PROBE_INTERVAL;
-            let Ok(listing) = observe::list(&self.context.cluster).await else {
-                continue;
-            };
-            let mut workloads = listing.of_app(app, &RolloutRecord::default()).workloads;
-            workloads.retain(|one| {
-                one.ever_started && one.member.as_deref() == Some(self.record.home())
-            });
-            if workloads
-                .iter()
-                .any(|one| one.status == Status::Running && one.healthy_since.is_some())
-            {
-                return;
-            }
-            // Poll faster once it runs, because the next app is waiting and the health check has its own interval already.
-            pause = needs::poll_interval(listing.latency);
-            if workloads.iter().all(|one| one.status != Status::Running) {
-                pause = pause.max(PROBE_INTERVAL);
-            }
-            starts.extend(workloads.into_iter().map(|one| one.started_at));
-        }
     }
 }

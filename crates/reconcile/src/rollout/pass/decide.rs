@@ -27,6 +27,9 @@ impl Passes<'_, '_> {
                 .unwrap_or_default();
             self.update_memory(observation).await?;
             self.check_health(observation).await;
+            if self.starts.is_up(observation, &self.memory.health.probes) {
+                self.rollout.context.start_gate.report_up();
+            }
             let reservations = cluster.process_wide::<Reservations>();
             let decision = reservations.decide((&unit, observation), stacks, |reserved| {
                 self.memory.reserved = reserved;

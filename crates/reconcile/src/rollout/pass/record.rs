@@ -53,11 +53,12 @@ impl Passes<'_, '_> {
     }
 
     /// Takes a concurrency permit if `decision` puts load on Incus. A change of forwards needs none, because it mostly
-    /// waits. Returns false if this call had to wait, which makes `decision` stale.
+    /// waits. Neither does a rollout that waits for other apps, because those need the permits. Returns false if this
+    /// call had to wait, which makes `decision` stale.
     pub(super) async fn acquire_permit(&mut self, decision: &Decision) -> bool {
         let is_light =
             |step: &Step| matches!(step, Step::Forward { .. } | Step::StampHealthy { .. });
-        if decision.steps.iter().all(is_light) {
+        if decision.steps.iter().all(is_light) || !self.rollout.context.start_gate.is_open() {
             self.permit.release();
             return true;
         }

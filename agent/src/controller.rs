@@ -63,6 +63,8 @@ struct Controller<'a> {
     /// This agent's member; `None` on a standalone server.
     member: Option<String>,
     is_acting: bool,
+    /// Whether apps wait for a failover, or for their start after a boot.
+    is_recovering: bool,
     /// The number of slow reads in a row.
     slow_reads: u32,
     /// The network forwards of the last pass. `None` if an event has reported a change since.
@@ -95,6 +97,7 @@ pub(crate) async fn run(
         prefix: config.instance.clone(),
         member: None,
         is_acting: false,
+        is_recovering: false,
         slow_reads: 0,
         forwards: None,
         config,
@@ -172,6 +175,7 @@ impl Controller<'_> {
         let outcomes = *self.tasks.outcomes.borrow();
         let refresh = self.reporter.update(cluster, &view, &pass, outcomes);
         self.forwards = forwards;
+        self.is_recovering = pass.is_recovering;
         self.member.clone_from(&pass.own.member);
         self.prefix = format!("{}-", pass.app);
         let is_acting = matches!(pass.role, Role::Act(_));

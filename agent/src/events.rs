@@ -57,8 +57,10 @@ pub(crate) enum AgentEvent {
     Data(String),
     /// A cluster member has changed, or the lead record, which names the acting agent, has changed.
     Role,
-    /// A network forward has changed.
-    Forward,
+    /// A network forward on `member` has changed.
+    Forward {
+        member: String,
+    },
     /// A network was created, changed or deleted.
     NetworkChanged,
     /// Events may have been lost, or the server has become a cluster.
@@ -180,7 +182,7 @@ fn classify(event: &Event, settings: &Settings) -> Option<AgentEvent> {
                 _ => Hold::subject_of(&name).map(|_| AgentEvent::Changed)?,
             }
         }
-        ("network", action) if action.starts_with("forward-") => AgentEvent::Forward,
+        ("network", action) if action.starts_with("forward-") => AgentEvent::Forward { member },
         ("network", "created" | "updated" | "renamed" | "deleted") => AgentEvent::NetworkChanged,
         ("cluster", "enabled") => AgentEvent::Gap,
         ("cluster", action) if action.starts_with("member-") => AgentEvent::Role,

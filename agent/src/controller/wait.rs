@@ -16,6 +16,10 @@ const CHECK_DELAY: Duration = Duration::from_secs(3);
 /// A pass follows this long after a copy has changed its record or frozen a workload, because each copy does so often.
 const DATA_DELAY: Duration = Duration::from_secs(10);
 
+/// While apps are down, a pass follows this long after an event that can wait. A failover causes several events a
+/// second, and the reads of each pass slow its starts down.
+const RECOVERY_DELAY: Duration = Duration::from_secs(3);
+
 impl Controller<'_> {
     /// Waits for the end of `pause`, or until something happens that needs a pass.
     pub(super) async fn wait(&mut self, events: &mut Events, pause: Pause) {
@@ -32,7 +36,8 @@ impl Controller<'_> {
                         }
                         _ => None,
                     };
-                    self.handle(event).then_some(DEBOUNCE).or(later)
+                    let soon = if self.is_recovering && self.can_wait(&event) { RECOVERY_DELAY } else { DEBOUNCE };
+                    self.handle(event).then_some(soon).or(later)
                 }
                 Some((key, version, action)) = self.tasks.next() => {
                     // The pass that begins the next copy also sees the result of this one.
@@ -50,6 +55,25 @@ impl Controller<'_> {
             if let Some(delay) = delay {
                 until = until.min(Instant::now() + delay).max(earliest);
             }
+        }
+    }
+
+    /// Whether no app is down for longer if this agent sees the event late.
+    fn can_wait(&self, event: &AgentEvent) -> bool {
+        match event {
+            AgentEvent::Started { member, .. } | AgentEvent::Forward { member } => {
+                !self.is_own(member)
+            }
+            AgentEvent::Updated { .. }
+            | AgentEvent::Published(_)
+            | AgentEvent::Changed
+            | AgentEvent::Data(_) => true,
+            AgentEvent::Stopped { .. }
+            | AgentEvent::Deleted(_)
+            | AgentEvent::Frozen { .. }
+            | AgentEvent::Role
+            | AgentEvent::NetworkChanged
+            | AgentEvent::Gap => false,
         }
     }
 
@@ -96,7 +120,7 @@ impl Controller<'_> {
             AgentEvent::Published(app) => {
                 is_concerned || self.prefix.strip_suffix('-') == Some(&app)
             }
-            AgentEvent::Role | AgentEvent::Forward => {
+            AgentEvent::Role | AgentEvent::Forward { .. } => {
                 self.forwards = None;
                 true
             }

@@ -38,11 +38,11 @@ const RETRY_PAUSE: Duration = Duration::from_secs(2);
 /// How many files are updated at a time.
 const CONCURRENCY: usize = 4;
 
-/// Incus doesn't append to a file atomically, so one task at a time writes the files of a stack or a network.
+/// Incus doesn't append to a file atomically, so one task at a time writes the files of a stack or a network. Each lock
+/// guards the start time of the last successful update.
 #[derive(Default)]
 pub(crate) struct HostsLocks {
-    pub(crate) stacks: Locks<tokio::sync::Mutex<()>>,
-    /// Each lock guards the start time of the network's last successful update.
+    pub(crate) stacks: Locks<tokio::sync::Mutex<Option<Instant>>>,
     networks: Locks<tokio::sync::Mutex<Option<Instant>>>,
 }
 
@@ -110,22 +110,18 @@ pub(crate) async fn write(
 #[tracing::instrument(name = "names", level = "error", skip(context))]
 pub(crate) async fn sync(context: &Context, scope: Scope<'_>) -> Result<(), Error> {
     let (locks, asked_at) = (context.cluster.shared::<HostsLocks>(), Instant::now());
-    match scope {
-        Scope::Stack(stack) => {
-            let _guard = locks.stacks.of(stack).lock_owned().await;
-            run_rounds(context, scope).await
-        }
-        Scope::Network(network) => {
-            let mut last = locks.networks.of(network).lock_owned().await;
-            // Skip the update if another one began while we waited for the lock.
-            if *last <= Some(asked_at) {
-                let began_at = Instant::now();
-                run_rounds(context, scope).await?;
-                *last = Some(began_at);
-            }
-            Ok(())
-        }
+    let lock = match scope {
+        Scope::Stack(stack) => locks.stacks.of(stack),
+        Scope::Network(network) => locks.networks.of(network),
+    };
+    let mut last = lock.lock().await;
+    // Skip the update if another one began while we waited for the lock.
+    if *last <= Some(asked_at) {
+        let began_at = Instant::now();
+        run_rounds(context, scope).await?;
+        *last = Some(began_at);
     }
+    Ok(())
 }
 
 async fn run_rounds(context: &Context, scope: Scope<'_>) -> Result<(), Error> {

@@ -13,7 +13,7 @@ pub(crate) mod volume_list;
 use domain_fleet::volume_config::{GID, MODE, UID};
 use domain_spec::app::{Mode, Owner};
 pub(crate) use instances::instances_named;
-pub(crate) use members::{apis, members};
+pub(crate) use members::{apis, machines, members};
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};

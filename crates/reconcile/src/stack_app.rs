@@ -25,6 +25,7 @@ use domain_workloads::stack::observed::ObservedVolume;
 use domain_workloads::stack::step;
 use incus::instance;
 use tokio::sync::OwnedMutexGuard;
+use tokio::time::Instant;
 
 /// Returns the spec with its placement set to the stack's member, and the stack's preflight issues for the app.
 pub(crate) async fn check(
@@ -97,7 +98,7 @@ pub(crate) async fn before_start(
     spec: &AppSpec,
     render: &RenderContext,
     name: &str,
-) -> Result<Option<OwnedMutexGuard<()>>, Error> {
+) -> Result<Option<OwnedMutexGuard<Option<Instant>>>, Error> {
     if render.stack.is_none() && spec.networking.private_networks.is_empty() {
         return Ok(None);
     }

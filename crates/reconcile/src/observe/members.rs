@@ -22,7 +22,7 @@ pub(crate) async fn members(cluster: &Cluster) -> Result<Vec<Member>, Error> {
 }
 
 /// Returns a listing without instances: the members, or the standalone server.
-pub(super) async fn machines(cluster: &Cluster) -> Result<Listing, Error> {
+pub(crate) async fn machines(cluster: &Cluster) -> Result<Listing, Error> {
     let server = cluster.server().await?;
     if !server.environment.server_clustered {
         return Ok(Listing {

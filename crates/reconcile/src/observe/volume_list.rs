@@ -45,9 +45,28 @@ struct Shared {
 struct Outage {
     last_heartbeat: String,
     seen_at: Instant,
+    /// Whether this process has found a failover from the member due.
+    has_failover: bool,
     /// The member's volumes. Incus forwards a request for one volume to its member, so during the outage only the full
     /// list shows them.
     volumes: Option<Arc<Volumes>>,
+}
+
+impl Outage {
+    /// Returns the entry for the outage that followed `last_heartbeat`. Replaces that of an earlier outage.
+    fn of<'a>(
+        outages: &'a mut BTreeMap<String, Self>,
+        member: &str,
+        last_heartbeat: &str,
+    ) -> &'a mut Self {
+        outages.retain(|other, outage| other != member || outage.last_heartbeat == last_heartbeat);
+        outages.entry(member.to_owned()).or_insert_with(|| Self {
+            last_heartbeat: last_heartbeat.to_owned(),
+            seen_at: Instant::now(),
+            has_failover: false,
+            volumes: None,
+        })
+    }
 }
 
 /// The names of the project's volumes, each with its pool, and the members as read right after the names.
@@ -135,6 +154,12 @@ async fn get(cluster: &Cluster, pool: &str, name: &VolumeName) -> Result<Volume,
     Ok(volume)
 }
 
+/// Notes that a failover from `member` is due. From then on, all its units share one list of its volumes.
+pub(crate) async fn note_failover(cluster: &Cluster, member: &str, last_heartbeat: &str) {
+    let mut outages = cluster.shared::<Shared>().outages.lock().await;
+    Outage::of(&mut outages, member, last_heartbeat).has_failover = true;
+}
+
 /// Returns the volumes of an offline member, if they can't change in its present outage.
 async fn at_rest(
     cluster: &Cluster,
@@ -145,16 +170,12 @@ async fn at_rest(
         return Ok(None);
     };
     let mut outages = cluster.shared::<Shared>().outages.lock().await;
-    outages.retain(|member, outage| machines.outages.get(member) == Some(&outage.last_heartbeat));
-    let outage = outages.entry(member.to_owned()).or_insert_with(|| Outage {
-        last_heartbeat: last_heartbeat.clone(),
-        seen_at: Instant::now(),
-        volumes: None,
-    });
+    let outage = Outage::of(&mut outages, member, last_heartbeat);
     if outage.volumes.is_none()
-        && store::known_fleet(cluster)
-            .await?
-            .has_volumes_at_rest(member, outage.seen_at.elapsed())
+        && (outage.has_failover
+            || store::known_fleet(cluster)
+                .await?
+                .has_volumes_at_rest(member, outage.seen_at.elapsed()))
     {
         let mut volumes = list(cluster).await?.to_vec();
         volumes.retain(|(_, volume)| volume.location == member);

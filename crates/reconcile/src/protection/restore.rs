@@ -16,6 +16,7 @@ use crate::context::Context;
 use crate::context::retry::retry_transient;
 use crate::error::{Error, RolloutError};
 use crate::network_lease::fence::poll;
+use crate::observe::volume_list;
 use crate::protection::moves::{self, OnProgress};
 use crate::snapshot::read_basic;
 use crate::store;
@@ -112,12 +113,14 @@ pub(super) async fn fail_over(context: &Context, unit: &Unit) -> Result<(), Erro
         (None, Some((point, record))) => (point, Some(record)),
         (None, None) => return Ok(()),
     };
-    let Some(outage) = failover::home(&view, unit).and_then(|home| view.outages.get(home)) else {
+    let home = failover::home(&view, unit);
+    let Some((home, outage)) = home.and_then(|home| view.outages.get_key_value(home)) else {
         return Ok(());
     };
     if let Some(record) = lease {
         poll(context, (view.fleet, unit), (record, None), point).await?;
     }
+    volume_list::note_failover(&context.cluster, home, outage).await;
     let planned = plan_request(
         context,
         unit,

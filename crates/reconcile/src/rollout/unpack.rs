@@ -34,7 +34,7 @@ impl Rollout<'_> {
         let Some(root) = unpack::root_disk(spec, &target.create.render, &target.facts) else {
             return Ok(());
         };
-        let listing = observe::list(self.cluster()).await?;
+        let listing = observe::known_list(self.cluster()).await?;
         let observation = listing.of_app(&spec.name, &self.rollout_record);
         let post = InstancePost {
             description: Helper::Unpack.description(&spec.name),

@@ -191,7 +191,13 @@ fn the_units_of_a_dead_member_are_back_within_a_minute_and_armed_after_its_retur
                 .map(|one| one.app),
         );
         site.control.power_off(&dead);
+        site.requests();
         household.until_back(seconds(60) * scale()).await;
+        let mut lists = site.requests();
+        lists.retain(|(_, line)| {
+            line.contains("/local/volumes/custom?") && line.contains("recursion=1")
+        });
+        assert_eq!(lists.len(), 1, "all units share one list of all volumes");
         let mut after = household.serving();
         after.retain(|app, workload| !lost.contains(app) && before[app] != *workload);
         assert_eq!(

@@ -36,9 +36,9 @@ impl Mover<'_> {
     pub(super) async fn give_way(&self, restore: &Restore) -> Result<(), Error> {
         let check = async || {
             let site = self.site().await?;
-            let listing = observe::list(&self.context.cluster).await?;
+            let machines = observe::machines(&self.context.cluster).await?;
             self.record
-                .check_restore(restore, &site, listing.outages.get(&self.record.copy.from))
+                .check_restore(restore, &site, machines.outages.get(&self.record.copy.from))
                 .map_err(Error::refused)?;
             Ok::<_, Error>(site)
         };

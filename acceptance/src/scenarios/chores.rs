@@ -9,6 +9,7 @@ mod hard_links;
 mod logs;
 mod memory;
 mod power;
+mod profile_volume;
 
 use anyhow::{Context as _, Result, ensure};
 
@@ -89,6 +90,15 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 60,
         tier: Tier::Scenarios,
         run: hard_links::run,
+    },
+    Scenario {
+        name: "cp_fills_a_volume_of_the_default_profile",
+        proves: "`cp` into a stopped app writes into a volume that the profile `default` attaches.",
+        group: "chores",
+        needs: &[Need::Images],
+        seconds: 15,
+        tier: Tier::Scenarios,
+        run: profile_volume::run,
     },
     Scenario {
         name: "data_arrives_before_the_first_start",

@@ -14,6 +14,8 @@ use std::path::Path;
 
 use clap::Args;
 use domain_spec::app::AppSpec;
+use domain_spec::app::device::split_source;
+use incus::instance;
 use reconcile::cluster::Cluster;
 use reconcile::snapshot::{self, Snapshot};
 
@@ -155,19 +157,27 @@ pub(super) async fn run(args: Cp) -> Result<String> {
     Ok(text::wrap(lines))
 }
 
-/// Reads the fleet, with the volumes that `app` may mount. The list of all volumes is slow in a large fleet.
+/// Reads the fleet, with the volumes that `app` mounts. The list of all volumes is slow in a large fleet, so only an app
+/// that mounts another volume than those of its unit needs it.
 async fn read(cluster: &Cluster, app: &str) -> Result<Snapshot> {
     let snapshot = snapshot::read_basic(cluster).await?;
-    let (record, unit) = (snapshot.fleet.app(app), snapshot.fleet.unit_of(app));
-    let may_mount_others = record.spec().is_some_and(|spec| {
-        let mut devices = spec.workload.devices.values();
-        spec.workload.profiles.is_some()
-            || !spec.adopts.is_empty()
-            || devices.any(|device| device.contains_key("pool"))
-    });
-    Ok(if may_mount_others {
-        Box::pin(snapshot.with_volumes(cluster)).await?
-    } else {
-        Box::pin(snapshot.with_volumes_of(cluster, &unit)).await?
-    })
+    let unit = snapshot.fleet.unit_of(app);
+    let snapshot = Box::pin(snapshot.with_volumes_of(cluster, &unit)).await?;
+    let is_known = |name: &str| snapshot.stored_volumes.iter().any(|one| one.name == name);
+    for workload in snapshot.app(app).workloads {
+        // `Mounts` explains a workload that is out of reach.
+        let request = instance::get(&cluster.project, &workload.name);
+        let instance = cluster.client.send(request).await.ok();
+        let devices = instance
+            .and_then(|one| one.expanded_devices)
+            .unwrap_or_default();
+        let disks = devices
+            .values()
+            .filter(|device| device.contains_key("pool"));
+        let mut sources = disks.filter_map(|disk| disk.get("source"));
+        if sources.any(|source| !is_known(split_source(source).0)) {
+            return Ok(Box::pin(snapshot.with_volumes(cluster)).await?);
+        }
+    }
+    Ok(snapshot)
 }

@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 
 use super::{App, exec_in, expect_serving, provider_for};
-use crate::lab::{NETWORK, VERSION_1, VERSION_2};
+use crate::lab::{Incus, Lab, NETWORK, VERSION_1, VERSION_2};
 use crate::observer::Workload;
 use crate::process::{is_alive, wait_until};
-use crate::scenario::{Context, Scenario, Tier};
+use crate::scenario::{Context, Need, Scenario, Tier};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
@@ -21,6 +21,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 35,
         tier: Tier::Scenarios,
         run: |context| promote_and_revert(context, &HTTP),
+    },
+    Scenario {
+        name: "a_check_without_a_route_opens_no_port",
+        proves: "On Incus 7.0, a provider without a route to the bridge checks a container through Incus, and writes no \
+                 forward. A candidate that answers 404 still fails.",
+        group: "rollout",
+        needs: &[Need::Incus7],
+        seconds: 25,
+        tier: Tier::Scenarios,
+        run: without_route,
     },
     Scenario {
         name: "a_port_says_whether_it_is_healthy",
@@ -138,6 +148,31 @@ fn promote_and_revert(context: &Context, kind: &CheckCase) -> Result<()> {
         );
     }
     workspace.destroy()?.succeeded().map(drop)
+}
+
+fn without_route(context: &Context) -> Result<()> {
+    let lab = Lab::up_with("no-route", 1, Incus::V7)?;
+    lab.connect_default_profile()?;
+    let proxy = context.proxy("no-route", &lab)?;
+    let mut workspace = context.workspace_via(&proxy, "no-route", "no-route")?;
+    workspace.inside(lab.operator()?);
+    let hcl = |check| {
+        App {
+            check,
+            ..App::new(HTTP.name, 1, VERSION_1)
+        }
+        .hcl()
+    };
+    workspace.deploy(&hcl(HTTP.healthy))?;
+    workspace.main(&hcl(HTTP.sick).replace("\"30s\"", "\"8s\""))?;
+    workspace.apply_fails_with("answered 404")?;
+    let mut writes = Vec::from_iter(proxy.mutations().iter().map(ToString::to_string));
+    writes.retain(|request| request.contains("/forwards"));
+    ensure!(
+        writes.is_empty(),
+        "the checks have opened ports: {writes:#?}"
+    );
+    Ok(())
 }
 
 /// The `min_healthy_time` of the test. It is long enough to show whether the trial started too early.

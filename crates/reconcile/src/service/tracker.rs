@@ -9,7 +9,7 @@ use domain_fleet::facts::Facts;
 use domain_fleet::observation::network::{Network, ServiceState};
 use domain_fleet::observation::{Link, Nics, Observation, Status, Workload};
 use domain_spec::app::device::devices_of_profiles;
-use domain_spec::app::{AppSpec, Strategy};
+use domain_spec::app::{AppSpec, Extension, Kind, Strategy};
 use domain_spec::service::Transport;
 use domain_workloads::rollout::{Inputs, to_reach};
 use domain_workloads::service::check::ServiceContext;
@@ -39,7 +39,10 @@ pub(crate) struct Tracker {
     network: Option<Arc<Network>>,
     /// The state of each run (start to stop) of a workload, keyed by the workload's name and start time.
     runs: BTreeMap<(String, String), Run>,
+    /// The members whose workloads are checked through a temporary forward.
     unrouted: BTreeSet<Option<String>>,
+    /// The members whose workloads Incus checks from inside, because this process has no route to them.
+    inside: BTreeSet<Option<String>>,
 }
 
 /// One workload, from its start to its stop.
@@ -155,6 +158,10 @@ impl Tracker {
         Ok((has_forwards || keeps_address || drain_times.is_some()).then_some(service_state))
     }
 
+    pub(crate) fn is_checked_from_inside(&self, workload: &Workload) -> bool {
+        self.inside.contains(&workload.member)
+    }
+
     fn run(&mut self, workload: &Workload) -> &mut Run {
         let key = (workload.name.clone(), workload.started_at.clone());
         self.runs.entry(key).or_insert_with(|| Run {
@@ -229,8 +236,9 @@ impl Tracker {
                 && !(has_tcp && has_open_connections(cluster, &workload.name).await)
     }
 
-    /// Adds the workload's member to `unrouted` if this process can reach the member but not the workload, so that
-    /// health checks use a temporary network forward. Skips the member if forwards or `proxy` devices conflict.
+    /// Chooses another route for the checks if this process can reach the workload's member, but not the workload. Incus
+    /// connects from inside if it can. Otherwise the checks use a temporary forward, unless other forwards or `proxy`
+    /// devices conflict with that.
     async fn test_route(
         &mut self,
         context: &Context,
@@ -251,11 +259,12 @@ impl Tracker {
             .get(&workload.name)
             .is_some_and(Nics::is_checked_from_inside)
             || self.unrouted.contains(&workload.member)
+            || self.is_checked_from_inside(workload)
             || self.run(workload).is_route_tested
         {
             return Ok(());
         }
-        let needs_forward = match context.agent() {
+        let lacks_route = match context.agent() {
             // Each member has its own bridge, so an agent directly reaches only the workloads on its own member.
             Some(acting) => acting.own.member != workload.member,
             None => {
@@ -263,7 +272,13 @@ impl Tracker {
                     && has_route(context.dialer(), listen.address, *CHECK_PORTS.start()).await
             }
         };
-        if needs_forward {
+        let has_port_forward = facts
+            .server
+            .extensions
+            .contains(Extension::PORT_FORWARD.name);
+        if lacks_route && has_port_forward && spec.workload.kind == Kind::Container {
+            self.inside.insert(listen.member);
+        } else if lacks_route {
             let site = ServiceContext {
                 facts,
                 network: &service_state.network,

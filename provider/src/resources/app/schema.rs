@@ -179,7 +179,8 @@ fn health() -> Attribute {
         Attribute::single("check", checks()).optional().describe(
             "The health check. Set exactly one kind of check; the default is `image = {}` if the app runs the program of an image with a HEALTHCHECK, and else `running = {}`. The provider runs `http` \
              and `tcp` checks from the machine that runs OpenTofu. If that machine has no route to a managed bridge, \
-             the provider reaches the workload through a temporary port forward on the workload's member.",
+             Incus connects from inside the container. For a virtual machine, and before Incus 7.0.2, the provider opens a \
+             temporary port forward on the workload's member instead.",
         ),
         Attribute::string("address").optional().describe(
             "The IPv4 address to which an `http` or `tcp` check connects. Set it if Incus doesn't know the address, as for \

@@ -73,8 +73,14 @@ impl Passes<'_, '_> {
                 .is_ok_and(|fleet| fleet.network_clients(&spec.name).next().is_some());
         let candidates = rollout::to_probe(&self.inputs(observation)).into_iter();
         let candidates: Vec<ProbeTarget> = candidates
-            .map(|one| ProbeTarget::new(spec, one, observation))
-            .map(|one| if has_clients { one.inside() } else { one })
+            .map(|one| {
+                let target = ProbeTarget::new(spec, one, observation);
+                if has_clients || self.tracker.is_checked_from_inside(one) {
+                    target.inside()
+                } else {
+                    target
+                }
+            })
             .collect();
         let (dialer, secrets) = (self.rollout.context.dialer(), &self.rollout.secrets);
         let (guest, rollout_record) = (&self.rollout.context.guest, &self.rollout.rollout_record);

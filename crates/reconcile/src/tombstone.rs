@@ -1,16 +1,22 @@
 //! Deletes the revisions before a tombstone, and expired tombstones. A tombstone is the last revision of a deleted
 //! entry.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use domain_fleet::store::entry::{self, Document, Entry, Kind, RevisionName};
 use domain_fleet::unit::Unit;
 use domain_spec::value::moment::Moment;
+use domain_workloads::preflight::returning;
+use tokio::sync::Mutex;
 
 use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::observe;
 use crate::store::{AppRecord, Fleet, delete, highest, names, note};
+
+/// The apps and revisions of the tombstones that this process keeps for their volumes. It reads those volumes only once.
+#[derive(Default)]
+struct WithVolumes(Mutex<BTreeSet<(String, u64)>>);
 
 /// Deletes the revisions before the tombstone of an app, a member or a stack. For an app it also deletes the rollout
 /// records, secrets and status, unless a newer revision exists.
@@ -57,6 +63,7 @@ pub async fn sweep(
         let may_delete = record.admission_state(app).check(&cluster.project).is_ok();
         if let Some(entry) = expired.filter(|_| may_delete && own != (Kind::App, app))
             && is_gone(cluster, app, record).await?
+            && !Box::pin(has_volumes(cluster, entry)).await?
         {
             sweep_one(cluster, app, entry).await?;
         }
@@ -123,6 +130,23 @@ async fn is_gone(cluster: &Cluster, app: &str, record: &AppRecord) -> Result<boo
     // A volume also keeps the app from being gone: an interrupted destroy may not have deleted the volume yet.
     let left = observe::volumes(cluster, app).await?;
     Ok(observation.workloads.is_empty() && observation.unclear.is_empty() && left.is_empty())
+}
+
+/// Whether a volume that the destroyed app has mounted exists. A create then compares its app with the tombstone.
+async fn has_volumes(cluster: &Cluster, tombstone: &Entry) -> Result<bool, Error> {
+    let Some(spec) = &tombstone.spec else {
+        return Ok(false);
+    };
+    let id = (spec.name.clone(), tombstone.revision);
+    let mut known = cluster.shared::<WithVolumes>().0.lock().await;
+    if known.contains(&id) {
+        return Ok(true);
+    }
+    let owners = returning::owners(spec).cloned().collect();
+    let stored = observe::stored::of_owners(cluster, owners).await?;
+    let has_volumes = returning::has_volumes(spec, &stored);
+    known.extend(has_volumes.then_some(id));
+    Ok(has_volumes)
 }
 
 async fn sweep_one<D: Document>(

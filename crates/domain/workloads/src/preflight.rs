@@ -17,6 +17,7 @@ pub mod process;
 mod protected;
 mod quota;
 mod references;
+pub mod returning;
 pub mod root_disk;
 mod volumes;
 

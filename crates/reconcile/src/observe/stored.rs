@@ -1,7 +1,7 @@
 //! Reads custom volumes, and converts them to `StoredVolume` for the code that copies and renames them.
 
 use core::time::Duration;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use domain_fleet::store::Fleet;
 use domain_fleet::unit::Unit;
@@ -57,6 +57,18 @@ pub async fn of_unit(
         &VolumeScope::of_unit(fleet, &cluster.project, unit),
     )
     .await
+}
+
+/// Reads the live volumes of the apps and stacks with these names.
+pub async fn of_owners(
+    cluster: &Cluster,
+    names: BTreeSet<String>,
+) -> Result<Vec<StoredVolume>, Error> {
+    let mut all = Vec::new();
+    for name in names {
+        all.extend(within(cluster, &VolumeScope::live(&name)).await?);
+    }
+    Ok(all)
 }
 
 /// Reads the volumes with this name, and their copies.

@@ -21,6 +21,7 @@ mod removal;
 mod restore;
 mod restore_test;
 mod retired;
+mod returning;
 mod root_disk;
 mod stuck;
 mod switches;

@@ -1,5 +1,6 @@
 //! Finds what strict mode refuses in a change of an app. The plan and the apply both ask here.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use domain_fleet::unit::Unit;
@@ -7,6 +8,7 @@ use domain_protection::upgrade;
 use domain_spec::app::{AppSpec, File};
 use domain_workloads::preflight::changed_mounts::{self, LeftBehind};
 use domain_workloads::preflight::image_volumes::Loss;
+use domain_workloads::preflight::returning;
 use reconcile::cluster::Cluster;
 use reconcile::error::Error;
 use reconcile::observe::{self, facts};
@@ -33,26 +35,34 @@ pub(crate) async fn of_volumes(session: &Session, config: &Value, prior: &Value)
     found
 }
 
-/// Returns the refusals of a create, about the volumes that an earlier app of the same name has left.
+/// Returns the refusals of a create, about the volumes that an earlier app has left.
 pub(crate) async fn of_earlier_app(session: &Session, config: &Value) -> Diagnostics {
-    let (Ok(spec), Ok(cluster)) = (declared(config).spec(), session.cluster()) else {
-        return Diagnostics::new();
-    };
-    // An apply has no shared snapshot, so read all volumes only for an app that has some.
-    if session.first_plan.has_ended()
-        && observe::volumes(&cluster, &spec.name)
-            .await
-            .is_ok_and(|volumes| volumes.is_empty())
-    {
-        return Diagnostics::new();
-    }
     // The create itself reports a cluster that doesn't answer.
-    let Ok(snapshot) = session.look(&cluster).await else {
-        return Diagnostics::new();
-    };
-    let mut left = changed_mounts::left_by_destroy(&spec, &snapshot.stored_volumes);
+    let mut left = left_by_earlier_app(session, config)
+        .await
+        .unwrap_or_default();
     left.retain(|one| !consent::is_given(config, &one.data));
     of_mounts(session, config, left)
+}
+
+async fn left_by_earlier_app(session: &Session, config: &Value) -> Option<Vec<LeftBehind>> {
+    let (spec, cluster) = (declared(config).spec().ok()?, session.cluster().ok()?);
+    if !session.first_plan.has_ended() {
+        let look = session.look(&cluster).await.ok()?;
+        let earlier = returning::predecessors(&spec, &look.fleet);
+        return Some(returning::left_behind(
+            &spec,
+            &earlier,
+            &look.stored_volumes,
+        ));
+    }
+    // An apply has no shared snapshot, so read only the volumes of this app and of its predecessors.
+    let fleet = reconcile::store::known_fleet(&cluster).await.ok()?;
+    let earlier = returning::predecessors(&spec, &fleet);
+    let mut owners = BTreeSet::from([spec.name.clone()]);
+    owners.extend(earlier.iter().copied().flat_map(returning::owners).cloned());
+    let stored = observe::stored::of_owners(&cluster, owners).await.ok()?;
+    Some(returning::left_behind(&spec, &earlier, &stored))
 }
 
 /// Returns the refusals of a create or an update. `digest` is that of the plan.

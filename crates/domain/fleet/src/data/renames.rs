@@ -75,11 +75,11 @@ impl Layout {
     }
 
     /// Whether this app may be `old` in another resource: it has the same name, the same program or the same volumes.
-    /// `old` must have a volume that is not shared.
+    /// `old` must have a volume.
     pub fn may_replace(&self, old: &Self) -> bool {
         let is_same_program = self.repository.is_some() && self.repository == old.repository;
         (self.app == old.app || is_same_program || self.volumes == old.volumes)
-            && old.volumes.values().any(|(_, shared)| shared.is_none())
+            && !old.volumes.is_empty()
     }
 
     /// Returns the volumes of `old` that this app gives up, or mounts at another path.
@@ -100,13 +100,14 @@ impl Layout {
 
     /// Returns the warning of a plan that destroys the resource of `old`, and creates another one for this app.
     pub fn replacement_warning(&self, old: &Self, deletes_volumes: bool) -> Issue {
+        let has_only_shared = old.volumes.values().all(|(_, shared)| shared.is_some());
         let (old, new) = (&old.app, &self.app);
-        if old == new {
+        if old == new || has_only_shared {
             return Issue::new(
                 attribute("volumes"),
-                format!("This plan creates app {new} again, with other volumes"),
+                format!("This plan creates app {old} again, with other volumes"),
                 "If you have renamed the resource, add a block `moved { from = … to = … }`. To keep the data, declare \
-                 `volumes` as before.",
+                 `stack` and `volumes` as before.",
             );
         }
         let advice = if deletes_volumes {
@@ -307,5 +308,7 @@ mod tests {
             let found = new.may_replace(&old) && new.lost_from(&old) == ["db-data"];
             assert_eq!(found, is_refused, "{text}");
         }
+        let (old, new) = (layout("web s a:/x:files"), layout("www t a:/x:files"));
+        assert!(new.may_replace(&old) && new.lost_from(&old) == ["stack.s.files"]);
     }
 }

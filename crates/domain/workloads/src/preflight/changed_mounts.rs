@@ -87,7 +87,7 @@ pub fn first_kept(
 }
 
 /// Returns each volume that a destroyed app of the same name has left behind, unless the new app mounts it as before.
-pub fn left_by_destroy(spec: &AppSpec, stored: &[StoredVolume]) -> Vec<LeftBehind> {
+pub(super) fn left_by_destroy(spec: &AppSpec, stored: &[StoredVolume]) -> Vec<LeftBehind> {
     let app = &spec.name;
     let left = stored.iter().filter_map(|old| {
         let (key, path) = (old.config.get(key::VOLUME)?, old.config.get(MOUNT_PATH)?);
@@ -236,7 +236,10 @@ fn changed_mounts(spec: &AppSpec, before: &AppSpec) -> impl Iterator<Item = Left
 }
 
 /// Returns each new volume or tmpfs that hides a folder of another volume, or of a mount.
-fn covered_folders(spec: &AppSpec, before: &AppSpec) -> impl Iterator<Item = LeftBehind> {
+pub(super) fn covered_folders(
+    spec: &AppSpec,
+    before: &AppSpec,
+) -> impl Iterator<Item = LeftBehind> {
     let own = spec.volumes.values().map(|one| &one.path);
     let paths = own.chain(spec.stack_volumes.values().map(|one| &one.path));
     let new = paths.chain(spec.workload.tmpfs.keys()).filter(|path| {

@@ -7,6 +7,7 @@ mod exclusive;
 mod image_volumes;
 mod projects;
 mod protected;
+mod returning;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -35,7 +35,7 @@ use crate::rollout::revision::{App, converge, finish};
 use crate::store::{self, AppRecord, hold, run};
 use crate::{clock, observe};
 
-pub use destroy::{Destroy, Destroyed, destroy};
+pub use destroy::{Destroy, Destroyed, destroy, destroy_for_successor};
 use follow::follow;
 use publish::Purpose;
 pub use removal::Removed;

@@ -1,13 +1,31 @@
 //! Decides whether an app's own edits to a declared file carry over to the next generation. Each generation has its own
 //! copy of the file on its root disk, so a rollout would otherwise lose them.
 
+use std::collections::BTreeSet;
+
 use domain_fleet::observation::Observation;
-use domain_fleet::observation::edits::Editor;
+use domain_fleet::observation::edits::{Editor, to_rescue};
+use domain_fleet::volume_config::Config;
 use domain_spec::app::secret::SecretMap;
 use domain_spec::app::{AppSpec, AppType, File, Kind};
+use domain_spec::service::stable_hash;
+use serde::{Deserialize, Serialize};
 
 use crate::render::Target;
 use crate::render::files::stored_paths;
+
+/// The config key with the edited files in a rescue instance of a replaced app. The new app has no earlier spec from
+/// which it could tell them.
+const EDITED_FILES: &str = "user.homelab-ops.edited-files";
+
+/// An element of [`EDITED_FILES`].
+#[derive(Serialize, Deserialize)]
+struct EditedFile {
+    path: String,
+    stored: String,
+    /// A hash of the declared content.
+    declared: u32,
+}
 
 /// A file of the running spec that the app may have edited. It has no `Debug`, because the content may be a secret.
 pub struct Editable {
@@ -21,6 +39,10 @@ pub struct Editable {
 }
 
 impl Editable {
+    fn declared_hash(&self) -> u32 {
+        stable_hash(&self.declared.escape_ascii().to_string())
+    }
+
     /// Returns the path in the next generation to which the edited file is copied. `None` if the declared content has
     /// changed or the file is no longer declared.
     pub fn carried_to(&self) -> Option<&str> {
@@ -77,7 +99,7 @@ pub fn editable(
 }
 
 /// Returns the instances that may have edited files, the newest first: the workloads of `before` that have run, and
-/// then those that a move has left for their successors.
+/// then those that a move or a replacement has left for their successors.
 pub fn editors(before: &AppSpec, observation: &Observation) -> Vec<Editor> {
     let hash = before.hash();
     let workloads = observation.workloads.iter().rev().filter(|workload| {
@@ -89,6 +111,45 @@ pub fn editors(before: &AppSpec, observation: &Observation) -> Vec<Editor> {
     });
     let rescues = observation.editors.iter().rev().cloned();
     workloads.map(Editor::of_workload).chain(rescues).collect()
+}
+
+/// Returns the newest of the [`editors`] in each place. Leaves out one with other data on its root disk, because the app
+/// that takes the edits deletes the instance.
+pub fn to_inherit(spec: &AppSpec, observation: &Observation) -> impl Iterator<Item = Editor> {
+    let (with_data, mut places) = (to_rescue(&[spec], observation), BTreeSet::new());
+    let all = editors(spec, observation).into_iter();
+    all.filter(move |editor| {
+        places.insert(editor.place.clone()) && !with_data.contains(&editor.name)
+    })
+}
+
+/// Returns the config keys by which the rescue `editor` offers its `edited` files to the app that replaces its own.
+pub fn offer(editor: &Editor, edited: &[Editable]) -> Config {
+    let files = Vec::from_iter(edited.iter().map(|file| EditedFile {
+        path: file.path.clone(),
+        stored: file.stored.clone(),
+        declared: file.declared_hash(),
+    }));
+    // Serialising strings and numbers can't fail.
+    let files = serde_json::to_string(&files).unwrap_or_default();
+    [editor.key(), (EDITED_FILES.to_owned(), files)].into()
+}
+
+/// Returns those of the `declared` files that a rescue with this `config` offers, unless their declared content has
+/// changed. Also returns whether these are all that it offers.
+pub fn offered(config: &Config, declared: Vec<Editable>) -> (Vec<Editable>, bool) {
+    let offer = config.get(EDITED_FILES);
+    let offer: Option<Vec<EditedFile>> = offer.and_then(|text| serde_json::from_str(text).ok());
+    let taken = Vec::from_iter(declared.into_iter().filter_map(|file| {
+        let mut all = offer.iter().flatten();
+        let old = all.find(|old| old.path == file.path && old.declared == file.declared_hash())?;
+        Some(Editable {
+            stored: old.stored.clone(),
+            ..file
+        })
+    }));
+    let is_all = offer.is_some_and(|offer| offer.len() == taken.len());
+    (taken, is_all)
 }
 
 /// Returns the rescues whose edited files a later workload has got. Call this only after a rollout has succeeded,

@@ -7,16 +7,19 @@ use domain_fleet::operation;
 use domain_fleet::store::entry::{Entry, Kind, ResumeInfo};
 use domain_fleet::store::pull::PullRecord;
 use domain_spec::app::Volume;
+use domain_workloads::edited_files::has_editable;
+use futures_util::future::BoxFuture;
 
 use super::follow;
 use super::publish::resume_info;
 use crate::app::Removed;
 use crate::cluster::Cluster;
 use crate::context::Context;
+use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
 use crate::error::{Error, StoreError};
 use crate::observe::facts;
-use crate::rollout::Rollout;
+use crate::rollout::{Rollout, edited_files};
 use crate::store::{self, AppRecord, Fleet, hold, run};
 use crate::{admission, clock, tombstone};
 
@@ -82,7 +85,7 @@ pub async fn destroy(context: &Context, destroy: Destroy) -> Result<Destroyed, E
         return Ok(Destroyed::Kept);
     }
     // Publish even if a tombstone exists: an interrupted destroy may still be running, and the new tombstone stops it.
-    let tombstone = tombstone(cluster, &fleet, entry, destroy.volumes.clone());
+    let tombstone = tombstone(cluster, &fleet, (&record, entry), destroy.volumes.clone());
     let published = deadline
         .run_step(store::publish(cluster, app, &tombstone))
         .await;
@@ -114,6 +117,33 @@ pub async fn destroy(context: &Context, destroy: Destroy) -> Result<Destroyed, E
     Ok(Destroyed::Gone(removed))
 }
 
+/// Like [`destroy`], before the create of an app with the same name. That app gets the files that this one has edited.
+///
+/// # Errors
+/// As for [`destroy`]. If only the handover of the files fails, they stay in a rescue instance.
+pub fn destroy_for_successor(
+    context: &Context,
+    request: Destroy,
+) -> BoxFuture<'_, Result<Destroyed, Error>> {
+    Box::pin(async move {
+        let (deadline, app) = (&context.deadline, request.app.clone());
+        let read = retry_transient(|| Box::pin(edited_files::to_offer(&context.cluster, &app)));
+        let instances = deadline.wait_for(&app, PHASE, read).await??;
+        let destroyed = Box::pin(destroy(context, request)).await?;
+        if matches!(destroyed, Destroyed::Gone(_)) {
+            let fence = Fence::new(context);
+            let offered = Box::pin(edited_files::offer(&fence, instances));
+            if let Some(Err(error)) = deadline.run_step(offered).await {
+                tracing::warn!(
+                    "app {app} starts without its edited files: {}",
+                    error.describe()
+                );
+            }
+        }
+        Ok(destroyed)
+    })
+}
+
 /// Deletes the app whose tombstone is in `record`.
 pub(crate) async fn remove(context: &Context, record: &AppRecord) -> Result<Removed, Error> {
     // If the spec is unreadable, `admission` allows a destroy only when the app has nothing left to delete.
@@ -138,10 +168,14 @@ pub(crate) async fn remove(context: &Context, record: &AppRecord) -> Result<Remo
 fn tombstone(
     cluster: &Cluster,
     fleet: &Fleet,
-    entry: &Entry,
+    (record, entry): (&AppRecord, &Entry),
     delete_volumes: Option<BTreeMap<String, Volume>>,
 ) -> Entry {
     let ours = || Some(cluster.project.clone());
+    // After a failed rollout, only this spec tells which files the workloads have edited.
+    let last_good = record
+        .last_good()
+        .filter(|good| has_editable(good) && Some(*good) != record.spec());
     Entry {
         revision: entry.revision + 1,
         // Store the workloads' project, so that another process can continue the destroy there.
@@ -149,6 +183,7 @@ fn tombstone(
         deleted: entry.deleted.or_else(|| Some(clock::now())),
         resume_info: Some(Box::new(ResumeInfo {
             delete_volumes,
+            last_good: last_good.cloned(),
             ..resume_info(cluster, fleet)
         })),
         ..entry.clone()

@@ -4,16 +4,19 @@ use std::collections::BTreeSet;
 
 use domain_fleet::observation::edits::Editor;
 use domain_fleet::store::AppRecord;
-use domain_spec::app::AppSpec;
 use domain_spec::app::file::MAX_FILE_BYTES;
 use domain_spec::app::secret::Secrets;
-use domain_workloads::edited_files::{Editable, editable, editors, has_editable};
+use domain_spec::app::{AppSpec, key};
+use domain_workloads::edited_files::{self, Editable, editable, editors, has_editable, to_inherit};
 use domain_workloads::render::Target;
 use incus::file::{self, Content};
 
 use crate::cluster::Cluster;
+use crate::context::fence::Fence;
+use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::observe::facts;
+use crate::volume::root_disk::machine;
 use crate::{observe, store};
 
 /// The size limit for reading an edited file. An app may grow a file beyond the limit for declared files.
@@ -36,25 +39,81 @@ pub(crate) async fn read(
     })
 }
 
-/// Returns the workloads of `spec` that have edited one of its files.
+/// Returns the workloads that have edited one of their files. After a failed rollout, they don't run `spec`.
 pub(crate) async fn edited_workloads(
     cluster: &Cluster,
     spec: &AppSpec,
     record: &AppRecord,
 ) -> Result<BTreeSet<String>, Error> {
     let mut names = BTreeSet::new();
-    if !has_editable(spec) {
-        return Ok(names);
-    }
-    let observation = observe::list(cluster)
-        .await?
-        .of_app(&spec.name, &record.rollout_record);
-    for editor in editors(spec, &observation) {
-        if has_edits(cluster, (spec, record), &editor).await? {
-            names.insert(editor.name);
+    for spec in [Some(spec), record.last_good()] {
+        let Some(spec) = spec.filter(|spec| has_editable(spec)) else {
+            continue;
+        };
+        let observation = observe::list(cluster)
+            .await?
+            .of_app(&spec.name, &record.rollout_record);
+        for editor in editors(spec, &observation) {
+            if has_edits(cluster, (spec, record), &editor).await? {
+                names.insert(editor.name);
+            }
         }
     }
     Ok(names)
+}
+
+/// Returns the instances whose edits the successor of `app` should get, each with the files that it may have edited.
+/// Call this before the destroy, which deletes the app's secrets.
+pub(crate) async fn to_offer(
+    cluster: &Cluster,
+    app: &str,
+) -> Result<Vec<(Editor, Vec<Editable>)>, Error> {
+    cluster.server().await?;
+    let record = store::read_fleet(cluster).await?.app(app);
+    let Some(spec) = record.last_good().filter(|spec| has_editable(spec)) else {
+        return Ok(Vec::new());
+    };
+    let target = Target::new(spec, &*facts::known(cluster).await?);
+    let observation = observe::list(cluster)
+        .await?
+        .of_app(app, &record.rollout_record);
+    let secrets = record.secrets_of(spec).cloned().unwrap_or_default();
+    let with_files = |editor: Editor| {
+        let secrets = secrets.for_place(&editor.place);
+        let files = editable((spec, &secrets), (spec, &secrets), &target);
+        (editor, files)
+    };
+    Ok(to_inherit(spec, &observation).map(with_files).collect())
+}
+
+/// Marks each of these instances that the destroy has kept for its edits, so that the next create takes them.
+pub(crate) async fn offer(
+    fence: &Fence<'_>,
+    instances: Vec<(Editor, Vec<Editable>)>,
+) -> Result<(), Error> {
+    for (editor, files) in instances {
+        let mut edited = Vec::new();
+        for file in files {
+            if retry_transient(|| read(fence.cluster(), &editor.name, &file))
+                .await?
+                .is_some()
+            {
+                edited.push(file);
+            }
+        }
+        if !edited.is_empty() {
+            let keys = edited_files::offer(&editor, &edited);
+            retry_transient(|| Box::pin(machine::patch(fence, &editor.name, |_| keys.clone())))
+                .await?;
+        }
+    }
+    Ok(())
+}
+
+/// Turns an instance that was kept for its edits into an ordinary rescue, which no rollout deletes.
+pub(crate) async fn keep_as_rescue(fence: &Fence<'_>, name: &str) -> Result<(), Error> {
+    let unmarked = |_: &_| [(key::EDITS_OF.to_owned(), String::new())].into();
+    machine::patch(fence, name, unmarked).await
 }
 
 /// Whether the app has edited one of the files of `spec` in that instance.

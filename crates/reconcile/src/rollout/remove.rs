@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use domain_fleet::observation::Observation;
 use domain_fleet::store::rollout_record::RolloutRecord;
-use domain_spec::app::key;
 use domain_workloads::rollout::phase::Phase;
 use domain_workloads::rollout::{Decision, Next, removal};
 use domain_workloads::unpack;
@@ -18,7 +17,6 @@ use crate::context::retry::retry_transient;
 use crate::error::{Error, RolloutError};
 use crate::observe::{self, Listing};
 use crate::rollout::edited_files;
-use crate::volume::root_disk::machine;
 use crate::{service, store};
 
 /// The state that a removal keeps between passes.
@@ -63,8 +61,7 @@ impl Rollout<'_> {
         let outcome = Passes::run(self, Goal::Removed(&mut removal)).await?;
         // No successor takes these edits any more, so their instances become ordinary rescues.
         for editor in &outcome.observation.editors {
-            let unmarked = |_: &_| [(key::EDITS_OF.to_owned(), String::new())].into();
-            Box::pin(machine::patch(&self.fence(), &editor.name, unmarked)).await?;
+            Box::pin(edited_files::keep_as_rescue(&self.fence(), &editor.name)).await?;
         }
         if removal.has_unpacker {
             Box::pin(self.delete_unpacker()).await;

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use domain_spec::app::file::{MAX_FILE_BYTES, original_path};
 use domain_spec::app::place::Place;
 use domain_spec::app::{AppSpec, Owner};
-use domain_workloads::edited_files::{editable, editors};
+use domain_workloads::edited_files::{editable, editors, offered};
 use domain_workloads::render::Files;
 use incus::file::{self, Content, File};
 use incus::instance;
@@ -13,6 +13,7 @@ use super::Template;
 use crate::context::fence::Fence;
 use crate::error::Error;
 use crate::rollout::edited_files;
+use crate::volume::root_disk::machine;
 
 const FOLDER_MODE: u32 = 0o755;
 const ORIGINAL_MODE: u32 = 0o600;
@@ -38,36 +39,51 @@ pub(crate) async fn write(fence: &Fence<'_>, name: &str, files: &Files) -> Resul
 }
 
 /// Returns `files` with the edits that the predecessor of the new workload `name` has made. An edit is dropped if the
-/// file's declared content has changed.
+/// file's declared content has changed. A new app has a predecessor only if it replaces an app of its name.
 pub(super) async fn with_edits(
     template: &Template<'_>,
     place: &Place,
     name: &str,
     mut files: Files,
 ) -> Result<Files, Error> {
-    let Some(before) = template.last_good.filter(|spec| !spec.files.is_empty()) else {
-        return Ok(files);
+    let (fence, before) = (&template.fence, template.last_good.unwrap_or(template.spec));
+    let predecessor = match template.last_good {
+        Some(before) if before.files.is_empty() => Vec::new(),
+        Some(before) => editors(before, template.observation),
+        None => template.observation.editors.iter().rev().cloned().collect(),
     };
-    let Some(predecessor) = editors(before, template.observation)
+    let Some(predecessor) = predecessor
         .into_iter()
         .find(|editor| editor.place == *place && editor.name != name)
     else {
         return Ok(files);
     };
-    let old = template.last_secrets.map(|all| all.for_place(place));
-    let (old, new) = (
-        old.unwrap_or_default(),
-        template.render.secrets.for_place(place),
-    );
-    for edited in editable(
+    let new = template.render.secrets.for_place(place);
+    let old = match template.last_good {
+        Some(_) => template
+            .last_secrets
+            .map(|all| all.for_place(place))
+            .unwrap_or_default(),
+        None => new.clone(),
+    };
+    let mut editable = editable(
         (before, &old),
         (template.spec, &new),
         &template.render.target,
-    ) {
+    );
+    if template.last_good.is_none() {
+        let (_, rescue) = Box::pin(machine::read(fence.cluster(), &predecessor.name)).await?;
+        let is_all;
+        (editable, is_all) = offered(&rescue.own.config, editable);
+        if !is_all {
+            Box::pin(edited_files::keep_as_rescue(fence, &predecessor.name)).await?;
+        }
+    }
+    for edited in editable {
         let mut rendered = files.0.iter_mut();
         if let Some(file) = rendered.find(|file| Some(file.path.as_str()) == edited.carried_to())
             && let Some(content) =
-                edited_files::read(template.fence.cluster(), &predecessor.name, &edited).await?
+                edited_files::read(fence.cluster(), &predecessor.name, &edited).await?
         {
             file.content = content;
         }

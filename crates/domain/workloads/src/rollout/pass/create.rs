@@ -323,8 +323,12 @@ impl Pass<'_> {
         let seen = here.map(|workload| workload.generation).max();
         let unclear = self.observation.unclear.iter();
         let unclear = unclear.filter_map(|name| self.spec.parse_generation(name, place));
+        // A rescue with edited files is deleted only after a higher generation has started.
+        let editors = self.observation.editors.iter();
+        let editors = editors.filter(|editor| editor.place == *place);
         recorded
             .max(seen)
+            .max(editors.map(|editor| editor.generation).max())
             .max(unclear.max())
             .map_or(0, |highest| highest.saturating_add(1))
     }

@@ -45,6 +45,8 @@ pub(crate) struct Spelling {
     all: Typos,
     unreported: Mutex<Typos>,
     no_objects: Mutex<BTreeSet<NoObject>>,
+    /// Whether the files were read, and none has `replace_triggered_by`.
+    pub(crate) lacks_replace_triggers: bool,
 }
 
 impl Spelling {
@@ -55,14 +57,21 @@ impl Spelling {
             .map(|(name, resource)| (name, resource.schema().object_type()))
             .collect();
         let (send, receive) = mpsc::channel();
-        let check = move || send.send(check::all(&files::read(&folder), &types));
+        let check = move || {
+            let files = files::read(&folder);
+            let has_trigger = |file: &files::File| file.text.contains("replace_triggered_by");
+            let lacks_triggers = !files.is_empty() && !files.iter().any(has_trigger);
+            send.send((check::all(&files, &types), lacks_triggers))
+        };
         // If the thread can't start or panics, the channel closes and there are no warnings.
         let _ = thread::Builder::new().stack_size(STACK_SIZE).spawn(check);
-        let (all, no_objects): (Typos, _) = receive.recv_timeout(TIME_LIMIT).unwrap_or_default();
+        let ((all, no_objects), lacks_replace_triggers): ((Typos, _), _) =
+            receive.recv_timeout(TIME_LIMIT).unwrap_or_default();
         Self {
             unreported: Mutex::new(all.clone()),
             no_objects: Mutex::new(no_objects),
             all,
+            lacks_replace_triggers,
         }
     }
 

@@ -21,6 +21,7 @@ pub(crate) enum Rule {
     DataLeftBehind,
     UndeclaredRootDisk,
     NoSnapshot,
+    NoImage,
     Lockout,
     UnknownSetting,
     UnappliedSecret,
@@ -35,6 +36,7 @@ impl Rule {
             Rule::DataLeftBehind => "to start the app without its present data",
             Rule::UndeclaredRootDisk => "a machine without `root_disk`",
             Rule::NoSnapshot => "an upgrade without a snapshot",
+            Rule::NoImage => "to destroy an app whose successor has no image",
             Rule::Lockout => "to remove a member that runs IncusOS",
             Rule::UnknownSetting => "an unknown setting",
             Rule::UnappliedSecret => "a changed secret without a new version",
@@ -73,6 +75,13 @@ impl Strict {
 
     pub(crate) fn is_on(&self) -> bool {
         !self.is_off.load(Ordering::Relaxed)
+    }
+
+    /// Whether the configuration may replace a resource without `-replace`, also in the first plan of `tofu destroy`.
+    pub(crate) fn has_replace_triggers(&self) -> bool {
+        self.spelling
+            .get()
+            .is_none_or(|all| !all.lacks_replace_triggers)
     }
 
     /// Turns the warnings about changed secrets into refusals, if strict mode is on.

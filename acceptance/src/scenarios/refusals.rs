@@ -3,6 +3,7 @@
 
 mod first_volume;
 mod strict;
+mod successors;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::Value;
@@ -76,6 +77,44 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 40,
         tier: Tier::Scenarios,
         run: strict::lockout,
+    },
+    Scenario {
+        name: "a_destroyed_app_returns_only_with_its_data",
+        proves: "An apply refuses a destroyed app that returns with another name, stack or shared volume, or with a nested \
+                 volume. It creates another program with the same `volumes`.",
+        group: "refusals",
+        needs: &[],
+        seconds: 45,
+        tier: Tier::Scenarios,
+        run: successors::returning,
+    },
+    Scenario {
+        name: "a_forced_replacement_renames_no_app_with_data",
+        proves: "A rename with `create_before_destroy` and `-replace` fails, and the old app keeps running.",
+        group: "refusals",
+        needs: &[],
+        seconds: 15,
+        tier: Tier::Scenarios,
+        run: successors::forced_rename,
+    },
+    Scenario {
+        name: "a_replaced_app_keeps_the_file_that_it_has_edited",
+        proves: "After `-replace`, the app has its edit and the new content of another file. No rescue instance stays.",
+        group: "refusals",
+        needs: &[],
+        seconds: 25,
+        tier: Tier::Scenarios,
+        run: successors::edited_file,
+    },
+    Scenario {
+        name: "a_successor_with_a_wrong_tag_leaves_the_old_app_running",
+        proves: "An apply doesn't destroy a renamed app whose new image is missing. A new app takes over the port of an \
+                 app with data that the same apply destroys.",
+        group: "refusals",
+        needs: &[],
+        seconds: 50,
+        tier: Tier::Scenarios,
+        run: successors::wrong_tag,
     },
 ];
 

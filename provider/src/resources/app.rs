@@ -80,7 +80,9 @@ impl Resource for App {
 
     async fn before_plan(&self, config: &Value, prior: &Value, private: &mut Vec<u8>) {
         if config.is_null() && self.session.strict.is_on() {
-            self.planned.wait_for_successor(prior).await;
+            let unit = Unit::App(change::name_of(prior));
+            let is_refreshed = self.session.in_state.has(&unit);
+            self.planned.wait_for_successor(prior, is_refreshed).await;
         }
         if let Some(mut seen) = private::Private::read(private).filter(|_| !prior.is_null()) {
             let config = &defaults::fill(config, prior);
@@ -106,20 +108,14 @@ impl Resource for App {
         (plan.planned, plan.private) = (filled.planned, filled.private);
         plan.requires_replace.extend(filled.requires_replace);
         plan.diagnostics.extend(filled.diagnostics);
-        // Plan a refused rename as an update. With `create_before_destroy`, nothing could refuse a replacement in time.
-        if self.session.strict.is_on()
-            && plan.is_update()
-            && !refusals::given_up(plan.config, plan.prior).is_empty()
-        {
-            plan.requires_replace.clear();
-            plan.set_unknown("revision");
-        }
+        successor::refuse_rename(&self.session, &self.planned, plan);
     }
 
     async fn check_destroy(&self, prior: &Value, _call: &Call) -> Diagnostics {
         let mut found = peers::check_destroy(&self.session, &self.planned, prior).await;
         found.extend(agent::check_destroy(&self.session, prior).await);
-        found
+        let heir = self.planned.heir_of(prior);
+        successor::announce_image(&self.session, prior, heir.as_ref(), found).await
     }
 
     async fn check_unchanged(&self, config: &Value, prior: &Value, _call: &Call) -> Diagnostics {
@@ -201,8 +197,17 @@ impl Resource for App {
                 of_peers
             ))
         };
+        let is_replaced = !prior.is_null()
+            && ["name", "type"]
+                .iter()
+                .any(|name| config.attr(name) != prior.attr(name));
+        let all = async {
+            let found = all.await.into_iter().flatten().chain(of_guest).collect();
+            successor::announce_image(&self.session, prior, is_replaced.then_some(config), found)
+                .await
+        };
         tokio::select! {
-            all = all => all.into_iter().flatten().chain(of_guest).collect(),
+            all = Box::pin(all) => all,
             () = call.until_stopped() => Diagnostics::new(),
         }
     }
@@ -296,7 +301,7 @@ impl App {
         self.deposed.record(plan);
         self.session.in_state.add(Unit::App, plan.prior);
         plan::plan(plan, is_isolated);
-        successor::note_successor(&self.session, plan);
+        successor::note_successor(&self.session, &self.planned, plan);
         successor::note_rename(&self.session, plan, renamed);
         if plan.attr_changed("image") {
             plan.diagnostics
@@ -328,6 +333,9 @@ impl App {
                     self.planned
                         .check_successor(&request.config)
                         .map(successor::of_renamed_resource),
+                );
+                refusals.extend(
+                    Box::pin(successor::of_missing_image(&self.session, &request.config)).await,
                 );
                 if refusals.has_errors() {
                     return strict::refused(Value::Null, Vec::new(), refusals);

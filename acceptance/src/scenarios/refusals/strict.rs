@@ -35,7 +35,7 @@ pub(super) fn expect_refusal(workspace: &Workspace, text: &str, line: &str) -> R
 }
 
 /// Expects that an apply with `-replace` fails.
-fn replace(workspace: &Workspace, address: &str) -> Result<Run> {
+pub(super) fn replace(workspace: &Workspace, address: &str) -> Result<Run> {
     let replace = format!("-replace={address}");
     workspace
         .run(&["apply", "-no-color", "-auto-approve", &replace])?

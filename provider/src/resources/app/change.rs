@@ -155,10 +155,12 @@ pub(super) async fn delete(
         ..noted
     });
     let destroy = wanted::for_destroy(&name, &request.prior, noted.as_ref());
+    let heir = noted.as_ref().and_then(|noted| noted.heir.as_ref());
+    let has_successor = heir.is_some_and(|heir| heir["name"] == name);
     let kept = noted.filter(|noted| !noted.replaced && destroy.volumes.is_none());
     let kept = kept.map_or_else(Vec::new, |noted| noted.observation.volumes);
     let Some(destroyed) = changes
-        .destroy(&Context::new(cluster, &ends), destroy)
+        .destroy(&Context::new(cluster, &ends), destroy, has_successor)
         .await
     else {
         return unchanged(

@@ -23,7 +23,7 @@ pub(crate) struct PlannedApps {
     unpaired: Mutex<Unpaired>,
 }
 
-/// The apps with volumes that this plan creates or destroys. A pair of them may be one app under a new address.
+/// The apps that this plan creates or destroys. A pair of them may be one app under a new address.
 #[derive(Default)]
 struct Unpaired {
     created: Vec<Successor>,
@@ -31,6 +31,8 @@ struct Unpaired {
     destroyed: Vec<(Layout, bool)>,
     /// The apps whose destroy this apply has refused, because another resource takes their place.
     refused: Vec<Layout>,
+    /// The errors of the renames that leave data behind, by the old and the new name.
+    renames: BTreeMap<[String; 2], Diagnostic>,
 }
 
 /// A new app, which may take the place of another resource.
@@ -130,18 +132,48 @@ impl PlannedApps {
     }
 
     /// Waits until OpenTofu has planned a new app that may take the place of `prior`, or plans nothing more.
-    pub(crate) async fn wait_for_successor(&self, prior: &Value) {
-        let Some(old) = layout(prior).filter(|old| !old.volumes.is_empty()) else {
+    ///
+    /// `is_refreshed` is false in `tofu destroy`, which creates nothing. An app without volumes doesn't wait then.
+    pub(crate) async fn wait_for_successor(&self, prior: &Value, is_refreshed: bool) {
+        let is_oci = || declared(prior).spec().is_ok_and(|spec| spec.image.is_oci());
+        let Some(old) =
+            layout(prior).filter(|old| !old.volumes.is_empty() || is_refreshed && is_oci())
+        else {
             return;
+        };
+        // An app that wants a port of this one waits for the same idle time, so it must learn of the destroy now.
+        self.apps().entry(old.app.clone()).or_default();
+        self.activity.advance();
+        let is_awaited = |new: &Successor| {
+            new.replaces(&old) || old.volumes.is_empty() && new.layout.app == old.app
         };
         loop {
             let seen = self.activity.progress();
-            if self.unpaired().created.iter().any(|new| new.replaces(&old))
-                || !self.activity.wait(seen).await
-            {
+            if self.unpaired().created.iter().any(is_awaited) || !self.activity.wait(seen).await {
                 return;
             }
         }
+    }
+
+    /// Returns the configuration of a new app with the name of `prior`, or else with its program.
+    pub(crate) fn heir_of(&self, prior: &Value) -> Option<Value> {
+        let (old, unpaired) = (layout(prior)?, self.unpaired());
+        let mut created = unpaired.created.iter();
+        let named = created.clone().find(|new| new.layout.app == old.app);
+        let heir = named.or_else(|| {
+            created.find(|new| old.repository.is_some() && new.layout.repository == old.repository)
+        });
+        Some(heir?.config.clone())
+    }
+
+    /// Remembers the `error` for a replacement that renames the app `old` to `new`.
+    pub(crate) fn note_refused_rename(&self, [old, new]: [&str; 2], error: Diagnostic) {
+        let names = [old, new].map(str::to_owned);
+        self.unpaired().renames.insert(names, error);
+    }
+
+    pub(crate) fn take_refused_rename(&self, names: [&str; 2]) -> Option<Diagnostic> {
+        self.unpaired().renames.remove(&names.map(str::to_owned))
     }
 
     pub(crate) fn note_refused_destroy(&self, prior: &Value) {

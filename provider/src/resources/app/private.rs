@@ -80,6 +80,9 @@ pub(super) struct Private {
     /// In strict mode, the known attributes of the app that replaces this one. It has no write-only value.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) successor: Option<serde_json::Value>,
+    /// The `name` and the `image` of the app that takes the place of this one, in this resource or in another one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) heir: Option<serde_json::Value>,
     /// The summary and the detail of the error with which the planned destroy fails.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) refusal: Option<(String, String)>,
@@ -146,6 +149,7 @@ impl Private {
             replaced: false,
             taken_up_by: None,
             successor: None,
+            heir: None,
             refusal: None,
             cluster: cluster.as_ref().map(|known| known.certificate.to_string()),
             cluster_host: cluster.and_then(|known| known.host),

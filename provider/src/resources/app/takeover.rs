@@ -85,17 +85,23 @@ impl Changes {
     }
 
     /// Destroys an app. Returns `None` instead if this process has already failed to create its successor.
+    /// `has_successor` says that the plan creates an app of the same name.
     pub(super) async fn destroy(
         &self,
         context: &Context,
         destroy: Destroy,
+        has_successor: bool,
     ) -> Option<Result<Destroyed, Error>> {
         let _running = self.activity.begin();
         let _name = self.lock(&destroy.app).await;
         if self.refused.lock().await.contains(&destroy.app) {
             return None;
         }
-        let result = app::destroy(context, destroy).await;
+        let result = if has_successor {
+            app::destroy_for_successor(context, destroy).await
+        } else {
+            app::destroy(context, destroy).await
+        };
         self.activity.advance();
         Some(result)
     }

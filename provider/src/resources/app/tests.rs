@@ -17,6 +17,7 @@ use super::refresh::RefreshLookups;
 use super::*;
 
 mod releases;
+mod takeover;
 
 fn spec() -> AppSpec {
     let image = domain_spec::image::ImageReference::Alias("app/v1".to_owned());

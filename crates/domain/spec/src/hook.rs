@@ -85,6 +85,12 @@ impl Mark {
     pub fn is_on(self, line: &str) -> bool {
         self.words(line).is_some()
     }
+
+    /// Returns the value `raw_lxc` without the hooks that have this mark, and with `hook` as its last line.
+    pub fn replace(self, raw_lxc: &str, hook: Option<&str>) -> String {
+        let others = raw_lxc.lines().filter(|line| !self.is_on(line));
+        Vec::from_iter(others.chain(hook)).join("\n")
+    }
 }
 
 /// A builder for one hook, which is one line of `raw.lxc`. The hook exits with the exit code of its last script.

@@ -127,8 +127,7 @@ pub fn removal(config: &BTreeMap<String, String>) -> Patch {
 fn with_hook(config: &BTreeMap<String, String>, hook: Option<Hook>) -> Patch {
     let hook = hook.map(|hook| hook.to_string());
     let before = config.get(raw_lxc::KEY).map_or("", String::as_str);
-    let others = before.lines().filter(|line| !Mark::LEASE.is_on(line));
-    let after = Vec::from_iter(others.chain(hook.as_deref())).join("\n");
+    let after = Mark::LEASE.replace(before, hook.as_deref());
     let is_changed = after != before.trim_end_matches('\n');
     Patch {
         config: BTreeMap::from_iter(is_changed.then(|| (raw_lxc::KEY.to_owned(), after))),

@@ -110,25 +110,12 @@ impl Machine {
     /// Keeps the hook and the MAC filters of a network lease. The workload keeps its name, so a failover still counts
     /// on them. Only the agent removes them.
     fn retain_lease_guard(&self, new: &mut Settings) {
-        let lines = |settings: &Settings| {
-            let text = settings.config.get(raw_lxc::KEY);
-            Vec::from_iter(
-                text.into_iter()
-                    .flat_map(|text| text.lines())
-                    .map(str::to_owned),
-            )
-        };
-        let Some(hook) = lines(&self.own)
-            .into_iter()
-            .find(|line| Mark::LEASE.is_on(line))
-        else {
+        let before = self.own.config.get(raw_lxc::KEY).map_or("", String::as_str);
+        let Some(hook) = before.lines().find(|line| Mark::LEASE.is_on(line)) else {
             return;
         };
-        let others = lines(new)
-            .into_iter()
-            .filter(|line| !Mark::LEASE.is_on(line));
-        let text = Vec::from_iter(others.chain([hook])).join("\n");
-        new.config.insert(raw_lxc::KEY.to_owned(), text);
+        let text = new.config.entry(raw_lxc::KEY.to_owned()).or_default();
+        *text = Mark::LEASE.replace(text, Some(hook));
         for (name, device) in &mut new.devices {
             let filter = self
                 .own

@@ -14,7 +14,7 @@ use domain_fleet::site::Site;
 use domain_fleet::store::{Fleet, Progress};
 use domain_fleet::unit::Unit;
 use domain_fleet::volume_config::Config;
-use domain_fleet::volume_copy::{ORIGIN, Role, StoredVolume, counter};
+use domain_fleet::volume_copy::{Role, StoredVolume, counter};
 use domain_spec::value::moment::Moment;
 
 use crate::retirement::{LIFETIME, has_old_data, live_volume, replaced_volume};
@@ -191,10 +191,9 @@ pub(crate) fn successor<'a>(
     let mut former = rescues.filter(|point| point.snapshot.is_none() && !point.is_retired);
     live.or_else(|| {
         former.find_map(|point| {
-            let source = point.volumes.iter().find(|source| {
-                volume.config.get(ORIGIN) == Some(&source.name)
-                    && counter(&source.keys) == lineage.counter
-            })?;
+            let source = point
+                .origin_of(volume)
+                .filter(|source| counter(&source.keys) == lineage.counter)?;
             let holder = point.holder(source, volumes)?;
             (holder.config.get(LINEAGE) == Some(&lineage.id)).then_some(holder)
         })

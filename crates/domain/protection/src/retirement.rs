@@ -200,11 +200,7 @@ pub(crate) fn replaced_volume<'a>(
 ) -> Option<&'a StoredVolume> {
     let mut points = fleet.data.values().flat_map(|(_, record)| &record.points);
     let point = points.find(|point| point.id == replaced)?;
-    let mut sources = point.volumes.iter();
-    point.holder(
-        sources.find(|source| volume.config.get(ORIGIN) == Some(&source.name))?,
-        volumes,
-    )
+    point.holder(point.origin_of(volume)?, volumes)
 }
 
 /// Whether the data of the point `replaced` is in a rescue volume, or on a member that may still return.

@@ -155,6 +155,12 @@ impl Point {
         })
     }
 
+    /// Returns the point's entry for the live volume that `copy` was made from.
+    pub fn origin_of(&self, copy: &StoredVolume) -> Option<&Source> {
+        let origin = copy.config.get(ORIGIN)?;
+        self.volumes.iter().find(|source| source.name == *origin)
+    }
+
     /// Whether a volume with this point's data still exists.
     pub fn exists(&self, volumes: &[StoredVolume]) -> bool {
         self.volumes.is_empty()

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use domain_fleet::data::DataRecord;
 use domain_fleet::observation::Member;
-use domain_fleet::volume_copy::{COUNTER, DATA_OF, ROLE};
+use domain_fleet::volume_copy::{COUNTER, DATA_OF, ORIGIN, ROLE};
 
 use super::*;
 use crate::retirement::{self, Retire};

@@ -13,6 +13,7 @@ mod plan;
 mod restore_content;
 mod restore_plan;
 mod upload;
+mod whole_set;
 
 pub use check::check_space;
 pub use effects::describe_declared;

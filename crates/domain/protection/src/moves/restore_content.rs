@@ -106,7 +106,7 @@ impl RestoreRequest {
         (pairs.into_iter().map(with_keys).collect(), restore)
     }
 
-    fn is_chosen(&self, new: &Source) -> bool {
+    pub(super) fn is_chosen(&self, new: &Source) -> bool {
         let into = self.options.into.as_ref();
         into.is_none()
             || [

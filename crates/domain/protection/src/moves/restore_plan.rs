@@ -13,7 +13,7 @@ use domain_fleet::report::in_seconds;
 use domain_fleet::site::Site;
 use domain_fleet::store::history::Author;
 use domain_fleet::unit::Unit;
-use domain_fleet::volume_copy::{ORIGIN, Role, Source, StoredVolume, VolumeCopy, counter};
+use domain_fleet::volume_copy::{Source, StoredVolume, VolumeCopy, counter};
 use domain_spec::app::{Placement, VolumeClass};
 use domain_workloads::rollout::placement::{is_eligible, load};
 use domain_workloads::rollout::relocation::ties;
@@ -86,7 +86,7 @@ impl RestoreRequest {
         }
         reasons.extend(self.check_empty_volumes(site, &restore).err());
         reasons.extend(self.check_late_copy(site, &to).err());
-        reasons.extend(self.check_whole_set(site, &live).err());
+        reasons.extend(self.check_whole_set(&site.volumes, &live).err());
         let is_restored =
             |one: &&StoredVolume| volumes.iter().any(|source| source.name == one.name);
         let replaced: Vec<Source> = live.iter().filter(is_restored).map(Source::from).collect();
@@ -172,26 +172,6 @@ impl RestoreRequest {
             }),
             reason,
             ..MoveRecord::new(unit, &site.facts.project, copy, author, run)
-        })
-    }
-
-    /// Fails if the point lacks a volume of its retired set. The volumes are retired one by one, so a list made
-    /// meanwhile has only some of them.
-    fn check_whole_set(&self, site: &Site, live: &[StoredVolume]) -> Result<(), String> {
-        let Self { point, options, .. } = self;
-        if !point.is_retired || options.from.is_some() || options.into.is_some() {
-            return Ok(());
-        }
-        let in_set = site.volumes.iter().filter(|one| {
-            Role::Retired.set_of(one).or(Role::Rescue.set_of(one)) == point.set.as_deref()
-        });
-        let mut origins = in_set.filter_map(|one| one.config.get(ORIGIN));
-        let missing = origins.find(|origin| {
-            live.iter().any(|one| one.name == **origin)
-                && point.volumes.iter().all(|one| one.name != **origin)
-        });
-        missing.map_or(Ok(()), |origin| {
-            Err(format!("{point} lacks volume {origin}. If a move is running, run this again after it. Otherwise restore one volume with --into"))
         })
     }
 

@@ -140,7 +140,7 @@ impl<'a> Inputs<'a> {
             slot if self.rollout_record.is_stopped => match slot {
                 // An exclusive app needs a workload even while it is stopped, because the workload shows which member
                 // has its data.
-                Slot::Missing if self.is_exclusive() => slot,
+                Slot::Missing | Slot::Failed { serving: None, .. } if self.is_exclusive() => slot,
                 Slot::Leftovers(_) | Slot::Pending | Slot::Unreachable(_) => slot,
                 _ => Slot::Converged,
             },

@@ -19,6 +19,8 @@ impl<'a> Pass<'a> {
             .or_else(|| self.first_slot(Self::settle_root_disk))
             .or_else(|| self.first_slot(Self::delete_unwanted))
             .or_else(|| self.migrate_stopped())
+            .or_else(|| self.first_slot(Self::record_failed_create))
+            .or_else(|| self.end_failed_revision())
             .or_else(|| self.create_all_missing())
             .or_else(|| self.wait())
             .unwrap_or_else(|| {

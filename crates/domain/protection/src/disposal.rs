@@ -17,6 +17,7 @@ use domain_fleet::unit::Unit;
 use domain_fleet::volume_copy::{DATA_ID, DATA_OF, ORIGIN, ROLE, Role, Source, StoredVolume};
 use domain_spec::value::moment::Moment;
 
+use crate::backup::restic;
 use crate::collector;
 use crate::rescue::VolumeInventory;
 use crate::retirement::{self, Retire};
@@ -38,6 +39,16 @@ pub enum Disposal {
     Retire(Box<Retire>),
     /// The copy has never been complete, or its source still exists.
     Delete,
+}
+
+impl Disposal {
+    /// Returns the instances to delete first: the restic containers that an interrupted restore has left on `volume`.
+    /// Only their names identify them, because Incus lists no config for the instances of a member that is away.
+    pub fn containers_in_the_way<'a>(&self, volume: &'a StoredVolume) -> Vec<&'a String> {
+        let is_in_the_way =
+            |user: &&String| *self != Self::Keep && user.starts_with(restic::NAME_PREFIX);
+        volume.users.iter().filter(is_in_the_way).collect()
+    }
 }
 
 /// Decides what happens to `volume`. The caller must read `fleet` after the volume. Each set is recorded before it is

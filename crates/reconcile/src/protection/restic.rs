@@ -31,9 +31,6 @@ use crate::rollout::execute;
 use crate::volume::root_disk::archive;
 use crate::{clock, workload};
 
-/// The start of the name of each restic container.
-pub(super) const NAME_PREFIX: &str = "homelab-restic-";
-
 /// The maximum lifetime of a container. It applies even if the process that has started the container is killed.
 const LIFETIME: Duration = crate::protection::moves::TIMEOUT;
 /// The time that restic gets to delete its lock before its container is killed.
@@ -131,7 +128,7 @@ impl<'a> Container<'a> {
             unit,
             backup,
             secrets,
-            name: format!("{NAME_PREFIX}{}", clock::unique().0),
+            name: format!("{}{}", restic::NAME_PREFIX, clock::unique().0),
         };
         let post = self.post(&restic.name, &image.fingerprint);
         let files = secrets

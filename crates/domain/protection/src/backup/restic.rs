@@ -10,6 +10,8 @@ use domain_fleet::site::Site;
 use domain_fleet::unit::Unit;
 use domain_spec::app::device::{Devices, devices_of_profiles};
 
+/// The start of the name of each restic container.
+pub const NAME_PREFIX: &str = "homelab-restic-";
 /// The exit code of restic if the repository doesn't exist.
 pub const NO_REPOSITORY: i64 = 10;
 pub const WRONG_PASSWORD: i64 = 12;

@@ -7,13 +7,13 @@ use domain_fleet::site::Site;
 use domain_fleet::store::history::EventKind;
 use domain_fleet::volume_copy::{DATA_OF, Role, StoredVolume, is_own_snapshot};
 use domain_protection::autostart;
-use domain_protection::disposal::{Disposal, Occasion, decide};
+use domain_protection::disposal::{Occasion, decide};
 use domain_protection::retirement::{self, OldVolume};
 
 use super::mover::Mover;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
-use crate::protection::{disposal, restic};
+use crate::protection::disposal;
 use crate::store::history;
 use crate::volume::copies;
 use crate::{observe, protection, workload};
@@ -58,11 +58,8 @@ impl Mover<'_> {
             } else {
                 let occasion = Occasion::Move(&self.record, &site);
                 let decision = decide(&site.fleet, &self.record.unit, volume, occasion);
-                // The list above has no config for the instances of a member that is away.
-                for user in volume.users.iter().filter(|_| decision != Disposal::Keep) {
-                    if user.starts_with(restic::NAME_PREFIX) {
-                        workload::delete(&fence, user, Duration::ZERO).await?;
-                    }
+                for container in decision.containers_in_the_way(volume) {
+                    workload::delete(&fence, container, Duration::ZERO).await?;
                 }
                 disposal::execute(&fence, volume, &decision).await?;
             }

@@ -62,6 +62,23 @@ pub fn check_is_new(fleet: &Fleet, spec: &AppSpec, volume: &str) -> Result<(), S
     Ok(())
 }
 
+/// Fails if a stack has lost a volume of its own. This is for an apply that has waited for a move: a plan reports no
+/// [`volumes`] during a move, so the user has not accepted the loss.
+pub fn check_stack_after_move(
+    fleet: &Fleet,
+    unit: &Unit,
+    stored: &[StoredVolume],
+) -> Result<(), String> {
+    let mut lost = volumes(fleet, unit, stored).into_iter();
+    let own = lost.find(|one| !one.new.config.contains_key(key::APP));
+    own.map_or(Ok(()), |one| {
+        Err(format!(
+            "its volume {} {WOULD_START_EMPTY}. `homelabctl status` says how to get the data back",
+            one.new.name
+        ))
+    })
+}
+
 /// Returns the volumes of a unit that have existed, but are not among `stored`. A volume that a failover has replaced
 /// counts as missing.
 pub fn volumes(fleet: &Fleet, unit: &Unit, stored: &[StoredVolume]) -> Vec<DeclaredVolume> {
@@ -189,7 +206,7 @@ pub(crate) fn problem(fleet: &Fleet, unit: &Unit, stored: &[StoredVolume]) -> Op
         None => Finding::new(
             gone,
             format!(
-                "`homelabctl snapshots {}` lists what is left of the data. If that is nothing, `tofu apply` creates an empty volume.",
+                "`homelabctl snapshots {}` lists what is left of the data. To start empty instead, add \"{name}\" to `start_without`, and run `tofu apply`.",
                 unit.argument()
             ),
         ),

@@ -1,6 +1,7 @@
 //! Moves a stack whose `member` has changed, before its apply publishes the next revision.
 
 use domain_fleet::unit::Unit;
+use domain_protection::lost;
 use domain_protection::moves::Request;
 use domain_spec::stack::StackSpec;
 use domain_workloads::compatibility::OLDEST_AGENT;
@@ -13,7 +14,7 @@ use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::protection::moves;
 use crate::snapshot::read_basic;
-use crate::{operation, store};
+use crate::{observe, operation, store};
 
 pub(super) async fn before_apply(context: &Context, wanted: &Wanted) -> Result<(), StackError> {
     let (cluster, name) = (&context.cluster, &wanted.spec.name);
@@ -35,9 +36,14 @@ pub(super) async fn before_apply(context: &Context, wanted: &Wanted) -> Result<(
             result => result?,
         };
     }
+    let was_moving = fleet.moves.contains_key(&unit);
     let fleet = operation::before_apply(context, &unit).await?;
     if wanted.is_new {
         return Ok(());
+    }
+    if was_moving {
+        let stored = retry_transient(|| observe::stored::of_unit(cluster, &fleet, &unit)).await?;
+        lost::check_stack_after_move(&fleet, &unit, &stored).map_err(Error::refused)?;
     }
     let Some(published) = fleet.stack(name).and_then(|entry| entry.spec.as_ref()) else {
         return Ok(());

@@ -142,6 +142,19 @@ impl World {
             && !self.volumes().iter().any(is_left)
     }
 
+    /// Returns the live volumes that have had data and are gone. A plan sees none while a move switches the volumes.
+    pub(crate) fn lost_volumes(&self, app: App) -> Vec<String> {
+        let (mut names, volumes) = (self.setup.volumes(app), self.volumes());
+        let is_switching = self.moving(app).is_some_and(|record| record.owns_apps());
+        let judge = &self.checks.borrow().judge;
+        names.retain(|name| {
+            !is_switching
+                && volumes.iter().all(|one| one.name != *name)
+                && !judge.held_at(name, self.began.elapsed()).is_empty()
+        });
+        names
+    }
+
     /// Returns what a point holds of the live volume `name`. `None` if that is missing or torn.
     pub(crate) fn content(
         &self,

@@ -5,6 +5,7 @@ mod data;
 mod jobs;
 pub(crate) mod power;
 
+use std::cell::Cell;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -54,6 +55,8 @@ pub(crate) struct User {
     pub(crate) world: Rc<World>,
     pub(crate) context: Context,
     pub(crate) process: Arc<Process>,
+    /// Whether the user has added the lost volumes to `start_without`.
+    pub(crate) starts_without: Cell<bool>,
 }
 
 impl User {
@@ -97,7 +100,20 @@ impl User {
         }
     }
 
+    /// Fails as the provider's plan does while the stack has lost a volume that `start_without` doesn't name.
+    fn plan_stack(&self) -> Outcome {
+        match self.world.lost_volumes(App::Store).first() {
+            Some(name) if !self.starts_without.get() => Err(Printed(format!(
+                "the plan refuses to create the lost volume {name} again"
+            ))),
+            _ => Ok(()),
+        }
+    }
+
     async fn apply(&self, spec: AppSpec) -> Outcome {
+        if spec.stack.is_some() {
+            self.plan_stack()?;
+        }
         if spec.name == App::Db.name() && self.world.has_only_backups() {
             return Err(Printed(
                 "the user declines the plan, which warns about a lost volume".to_owned(),
@@ -128,6 +144,7 @@ impl User {
     }
 
     pub(crate) async fn apply_stack(&self) -> Outcome {
+        self.plan_stack()?;
         let (cluster, is_isolated) = (&self.context.cluster, self.world.setup.has_networks);
         let applied = apply_stack_with(cluster, STACK, fleet::snapshots(), is_isolated).await;
         applied

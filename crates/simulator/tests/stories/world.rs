@@ -135,6 +135,7 @@ impl World {
             world: Rc::clone(self),
             context: Context::new(&cluster, &deadline),
             process,
+            starts_without: Default::default(),
         }
     }
 

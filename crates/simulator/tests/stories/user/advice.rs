@@ -1,6 +1,7 @@
 //! Finds the commands in what `status` or a failed command prints, and runs them.
 
-use domain_fleet::data::point::PointKind;
+use domain_fleet::data::point::{Point, PointKind};
+use judge::Values;
 use reconcile::protection::{rescue, restore};
 use reconcile::update;
 use serde_json::json;
@@ -20,6 +21,8 @@ pub(crate) enum Advice {
     Abort(App),
     /// Without an id, the user chooses the newest copy.
     Restore(App, Option<String>),
+    /// Restores what is left of lost data. If that is nothing, the user accepts an empty start.
+    Salvage(App),
     Backup {
         starts_again: bool,
     },
@@ -67,6 +70,9 @@ fn parse_command(command: &str, sentence: &str, subject: Option<App>) -> Option<
         ["homelabctl", "agent", "deploy"] | ["type", "=", "\"agent\""] => Advice::DeployAgent,
         ["homelabctl", "move", app, "--abort"] => Advice::Abort(App::named(app)?),
         ["homelabctl", "move", app, member] => Advice::Move(App::named(app)?, member.to_owned()),
+        ["homelabctl", "snapshots", app] if sentence.contains("what is left of the data") => {
+            Advice::Salvage(App::named(app)?.writer())
+        }
         ["homelabctl", "restore"] => Advice::Restore(subject?, None),
         ["homelabctl", "restore", app] | ["homelabctl", "restore", app, "ID"] => {
             Advice::Restore(App::named(app)?, None)
@@ -127,6 +133,7 @@ impl User {
                 self.restore(app, points.iter().find(|point| point.id == id))
                     .await?;
             }
+            Advice::Salvage(app) => self.salvage(app).await?,
             Advice::Backup { starts_again } => self.back_up(starts_again).await?,
             Advice::Start(app) => {
                 self.power(app, domain_workloads::power::Action::Start)
@@ -159,6 +166,33 @@ impl User {
                 }
             }
             Advice::DeleteVolume { name, member } => world.delete_volume(&name, &member).await,
+        }
+        Ok(())
+    }
+
+    async fn salvage(&self, app: App) -> Outcome {
+        let (world, points) = (&self.world, self.points(app, true).await?);
+        let (lost, volumes) = (world.lost_volumes(app), world.volumes());
+        let has_data = |point: &&Point| {
+            lost.iter()
+                .all(|name| world.content(point, name, &volumes).is_some())
+        };
+        if let Some(point) = points.iter().filter(has_data).max_by_key(|one| one.at) {
+            return self.restore(app, Some(point)).await;
+        }
+        for name in &lost {
+            let mut checks = world.checks.borrow_mut();
+            checks.announce(app, name, Values::new(), &self.process.end);
+        }
+        let ids = Vec::from_iter(points.iter().map(|one| (&one.id, one.may_be_torn)));
+        tracing::info!("the user gives up {lost:?}, which none of {ids:?} has");
+        self.starts_without.set(true);
+        // One apply changes all apps of a stack.
+        for other in App::ALL
+            .into_iter()
+            .filter(|other| other.unit() == app.unit())
+        {
+            self.apply_declared(other).await?;
         }
         Ok(())
     }

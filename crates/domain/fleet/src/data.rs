@@ -101,7 +101,7 @@ pub struct Freeze {
     pub workloads: Workloads,
 }
 
-/// The outdated volumes and workloads that a failover has left on a fenced member.
+/// The outdated volumes and workloads that a failover or a move has left on its old member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stale {
     /// The id in the names of the rescue volumes.

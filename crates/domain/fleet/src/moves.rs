@@ -10,6 +10,7 @@
 //! move brings the app and that data back.
 
 pub mod abort;
+mod fenced;
 pub mod lock;
 mod loss;
 pub mod method;

@@ -105,7 +105,11 @@ fn of_move(moving: &MoveRecord, site: &Site, volume: &StoredVolume) -> Disposal 
     let is_own = set == moving.copy.id;
     // Delete a set without data of its own at once. A failed attempt may have filled the pool, so the space can't wait
     // for the collector.
-    let has_no_data = match &moving.restore {
+    let has_no_data = match moving
+        .restore
+        .as_ref()
+        .filter(|_| !moving.moves_live_data())
+    {
         Some(restore) => {
             restore.point.kind == PointKind::Backup || restore.point.exists(&site.volumes)
         }

@@ -276,6 +276,12 @@ pub fn overdue_since(
 
 fn notes(unit: &Unit, record: &DataRecord) -> Vec<Finding> {
     let stale = record.stale.iter().map(|stale| {
+        if stale.volumes.is_empty() {
+            return Finding::new(
+                format!("Member {} still has the old workloads of {unit}", stale.member),
+                "When the member returns, the agent deletes them.",
+            );
+        }
         Finding::new(
             format!("Member {} still has the data of {unit} from before the failover", stale.member),
             "When the member returns, the agent deletes the old workloads there, and keeps the data as a rescue volume.",

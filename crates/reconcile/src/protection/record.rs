@@ -1,6 +1,8 @@
 //! Updates the `DataRecord` of a unit, which tracks its snapshots, copies and backups in the fleet project.
 
 use domain_fleet::data::{Activity, DataRecord};
+use domain_fleet::moves::MoveRecord;
+use domain_fleet::site::Site;
 use domain_fleet::store::entry::Kind;
 use domain_fleet::store::history::EventKind;
 use domain_fleet::unit::Unit;
@@ -46,6 +48,18 @@ pub(crate) async fn update<T>(
             written => return written.map(|()| result),
         }
     }
+}
+
+/// Records what `moving` leaves on its old member. Rollouts then don't wait for that member.
+pub(super) async fn note_leftovers(
+    context: &Context,
+    moving: &MoveRecord,
+    site: &Site,
+) -> Result<(), Error> {
+    let Some(stale) = moving.leftovers(site) else {
+        return Ok(());
+    };
+    update(context, &moving.unit, |data| data.add_stale(stale.clone())).await
 }
 
 /// Runs `work`, and records whether it has failed. Adds a history event for the first of consecutive failures, and for

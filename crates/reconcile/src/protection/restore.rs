@@ -142,13 +142,18 @@ pub(super) async fn fail_over(context: &Context, unit: &Unit) -> Result<(), Erro
 }
 
 /// Keeps the surviving data of an unfinished move as rescue volumes. Only the move's record says which of its snapshots
-/// and old volumes are good, and the restore is about to replace that record.
+/// and old volumes are good, and which workloads it has stopped for good. The restore is about to replace that record.
 async fn keep_data_of_move(context: &Context, unit: &Unit, site: &Site) -> Result<(), Error> {
-    let moving = site.fleet.moves.get(unit);
-    if let Some(point) = moving.and_then(|(_, moving)| moving.surviving_data(site)) {
+    let Some((_, moving)) = site.fleet.moves.get(unit) else {
+        return Ok(());
+    };
+    if let Some(point) = moving.surviving_data(site) {
         disposal::keep_as_rescue(context, unit, &point).await?;
     }
-    Ok(())
+    if moving.abandons() {
+        return Ok(());
+    }
+    Box::pin(record::note_leftovers(context, moving, site)).await
 }
 
 /// Lets applies use the image again that `app` ran before a restore. Returns false if no image of `app` is blocked.

@@ -5,6 +5,7 @@ mod arrival;
 mod blockers;
 mod boots;
 mod effects;
+mod fenced;
 pub(crate) mod interrupted;
 pub(crate) mod machines;
 mod orphaned;

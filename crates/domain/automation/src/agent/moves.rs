@@ -3,6 +3,7 @@
 
 use domain_fleet::observation::Status;
 use domain_fleet::operation::{self, Admission, Kind, Target};
+use domain_fleet::store::fence::is_confirmed;
 use domain_fleet::unit::Unit;
 use domain_fleet::view::FleetView;
 use domain_protection::duty::{self, Duty};
@@ -45,8 +46,15 @@ impl Agent {
             } else {
                 Downtime::None
             };
+            // A move may be waiting for the fence of its old member, so the fence ends the delay before its next attempt.
+            let is_fenced = matches!(task, Some(Task::Move { .. }))
+                && moving.is_some_and(|record| {
+                    let is_failover = record.restore.as_ref().is_some_and(|one| one.is_failover);
+                    (!is_failover || record.moves_live_data())
+                        && is_confirmed(view, &record.copy.from)
+                });
             let key = TaskKey::Move(unit);
-            let order = self.order(&key, Version(String::new()), task);
+            let order = self.order(&key, Version(is_fenced.to_string()), task);
             (
                 key,
                 Order {

@@ -18,7 +18,7 @@ impl DataRecord {
             return;
         }
         let place = moving.place.as_ref().unwrap_or(&Place::FIRST).key();
-        if !moving.abandons() && !moving.empties_member {
+        if (!moving.abandons() || moving.moves_live_data()) && !moving.empties_member {
             self.homes.remove(&place);
         } else if fleet.declared_member(&moving.unit) == Some(from) {
             // The user may have declared that member while the unit was away from an earlier home.

@@ -9,12 +9,11 @@ use crate::volume_copy::Role;
 const NAMED_VOLUMES: usize = 3;
 
 impl MoveRecord {
-    /// Returns `None` unless this is a failover that has succeeded. `print` formats a time in RFC 3339.
+    /// Returns `None` unless this is a failover to an earlier copy that has succeeded. `print` formats a time in RFC 3339.
     pub(super) fn loss(&self, print: fn(Moment) -> String) -> Option<String> {
-        let restore = self
-            .restore
-            .as_ref()
-            .filter(|restore| restore.is_failover && self.error.is_none())?;
+        let restore = self.restore.as_ref().filter(|restore| {
+            restore.is_failover && self.error.is_none() && !self.moves_live_data()
+        })?;
         let from = &self.copy.from;
         // The member may have run on after its last heartbeat, so the lost writes may extend past that time.
         let span = format!(

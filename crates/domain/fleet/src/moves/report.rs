@@ -121,6 +121,17 @@ impl MoveRecord {
         let way_back = self
             .committed_copy()
             .filter(|copy| copy.from.is_empty() || status(&copy.from).is_some());
+        let VolumeCopy { from, to, .. } = &self.copy;
+        if self.is_leaving()
+            && !self.abandons()
+            && is_offline(from)
+            && status(to) == Some(MemberStatus::Online)
+        {
+            return format!(
+                "Bring {from} back. If it stays off, run `homelabctl fence-confirm {from}`, and the {} continues without it.",
+                self.noun()
+            );
+        }
         match way_back {
             Some(VolumeCopy { from, .. }) if is_offline(&from) && !self.abandons() => {
                 bring_back(&from)

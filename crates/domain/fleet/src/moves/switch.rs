@@ -4,7 +4,7 @@ use domain_spec::value::moment::Moment;
 
 use super::MoveRecord;
 use crate::data::point::{Point, PointKind};
-use crate::data::{Activity, DataRecord, Stale, Workloads};
+use crate::data::{Activity, DataRecord};
 use crate::site::Site;
 use crate::store::run::HEARTBEAT_TIMEOUT;
 
@@ -45,19 +45,7 @@ impl DataRecord {
         if moving.abandons() {
             // Record this now: a failover can't be reversed, and another failover may replace it before its clean-up.
             self.note_home(moving, &site.fleet);
-            let mut workloads = Workloads::new();
-            for (app, workload) in moving.old_workloads(site) {
-                workloads
-                    .entry(app.to_owned())
-                    .or_default()
-                    .insert(workload.name.clone());
-            }
-            self.stale.push(Stale {
-                id: rescue.id.clone(),
-                member: rescue.member.clone(),
-                volumes: rescue.volumes.clone(),
-                workloads,
-            });
+            self.add_stale(moving.stale(&moving.old_workloads(site)));
         }
         // Skip the abort of a move, which only brings the data back to where it was.
         if moving.copy.from != moving.copy.to && moving.retired.is_empty() {

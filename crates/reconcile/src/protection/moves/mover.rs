@@ -151,6 +151,13 @@ impl<'a> Mover<'a> {
         series::write(&self.context, &mut self.latest, &self.record).await
     }
 
+    /// Continues with `record`, but only once it is stored.
+    pub(super) async fn replace_record(&mut self, record: MoveRecord) -> Result<(), Error> {
+        series::write(&self.context, &mut self.latest, &record).await?;
+        self.record = record;
+        Ok(())
+    }
+
     fn result(&self) -> Result<(), Error> {
         let MoveRecord {
             unit,

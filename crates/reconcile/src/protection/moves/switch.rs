@@ -158,15 +158,22 @@ impl Mover<'_> {
         Ok(())
     }
 
-    async fn activate_once(&self, checked: Option<Site>) -> Result<(), Error> {
-        let (fence, site) = (self.fence(), self.site_unless(checked).await?);
+    async fn activate_once(&mut self, checked: Option<Site>) -> Result<(), Error> {
+        let site = self.site_unless(checked).await?;
         self.record
             .check_not_lost(&site)
             .map_err(RolloutError::MoveLost)?;
         self.record.check_clones(&site).map_err(Error::refused)?;
+        if let Some(failover) = self.record.as_failover(&site) {
+            self.replace_record(failover).await?;
+        }
         self.record_switch(&site).await?;
-        let mut old = self.record.old_workloads(&site);
-        old.retain(|_| !self.record.abandons());
+        let fence = self.fence();
+        if self.record.skips_old_member(&site) {
+            fence.check_now().await?;
+            Box::pin(record::note_leftovers(&self.context, &self.record, &site)).await?;
+        }
+        let old = self.record.workloads_to_remove(&site);
         let deletions =
             Vec::from_iter(old.iter().map(|(app, one)| {
                 old_workload::remove_before_start(&fence, &site, (app, &one.name))

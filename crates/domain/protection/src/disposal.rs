@@ -215,12 +215,17 @@ pub(crate) fn is_rescue(fleet: &Fleet, unit: &Unit, volume: &StoredVolume) -> bo
 
 /// If a rescue point needs `volume` and it has not been renamed yet, returns the role that its name still has.
 fn role_before_rescue(record: &DataRecord, volume: &StoredVolume) -> Option<Role> {
+    // A move that has become a failover has one id for its copy, and for the old volumes on the fenced member.
+    let needs = |set: &str| {
+        let mut points = record.newest(PointKind::Rescue);
+        points.any(|point| {
+            point.set.as_deref() == Some(set)
+                && (!point.is_from_outage || volume.is_on(&point.member))
+        })
+    };
     [Role::Standby, Role::Copy, Role::Retired]
         .into_iter()
-        .find(|role| {
-            role.set_of(volume)
-                .is_some_and(|set| record.needs_set(PointKind::Rescue, set))
-        })
+        .find(|role| role.set_of(volume).is_some_and(needs))
 }
 
 /// Whether a standby set is obsolete: newer copies have replaced it, or it has never been complete.

@@ -172,10 +172,10 @@ impl User {
 
     async fn salvage(&self, app: App) -> Outcome {
         let (world, points) = (&self.world, self.points(app, true).await?);
-        let (lost, volumes) = (world.lost_volumes(app), world.volumes());
+        let lost = world.lost_volumes(app);
         let has_data = |point: &&Point| {
             lost.iter()
-                .all(|name| world.content(point, name, &volumes).is_some())
+                .all(|name| point.volumes.iter().any(|one| one.name == *name))
         };
         if let Some(point) = points.iter().filter(has_data).max_by_key(|one| one.at) {
             return self.restore(app, Some(point)).await;
@@ -184,8 +184,6 @@ impl User {
             let mut checks = world.checks.borrow_mut();
             checks.announce(app, name, Values::new(), &self.process.end);
         }
-        let ids = Vec::from_iter(points.iter().map(|one| (&one.id, one.may_be_torn)));
-        tracing::info!("the user gives up {lost:?}, which none of {ids:?} has");
         self.starts_without.set(true);
         // One apply changes all apps of a stack.
         for other in App::ALL

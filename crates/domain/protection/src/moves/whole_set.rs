@@ -49,13 +49,14 @@ impl RestoreRequest {
 #[cfg(test)]
 mod tests {
     use domain_fleet::data::point::{Point, PointKind};
+    use domain_fleet::volume_copy::ROLE;
     use domain_spec::app::key;
     use domain_spec::value::moment::Moment;
 
     use super::*;
     use crate::moves::RestoreOptions;
 
-    fn volume(name: &str, keys: [(&str, &str); 2]) -> StoredVolume {
+    fn volume<const N: usize>(name: &str, keys: [(&str, &str); N]) -> StoredVolume {
         StoredVolume {
             name: name.to_owned(),
             config: keys
@@ -77,7 +78,12 @@ mod tests {
             ("homelab.retired.1.0", "db-data"),
             ("homelab.rescue.1.1", "db-log"),
         ]
-        .map(|(name, origin)| volume(name, [(DATA_OF, "stack-wiki"), (ORIGIN, origin)]));
+        .map(|(name, origin)| {
+            volume(
+                name,
+                [(ROLE, "retired"), (DATA_OF, "stack-wiki"), (ORIGIN, origin)],
+            )
+        });
         for (from, into, is_refused) in [
             (None, None, true),
             (None, Some("db"), true),

@@ -125,7 +125,7 @@ pub fn predecessors<'a>(spec: &AppSpec, fleet: &'a Fleet) -> Vec<&'a AppSpec> {
 
 /// Returns the names of the app and of the stack that own the volumes of `spec`.
 pub fn owners(spec: &AppSpec) -> impl Iterator<Item = &String> {
-    let app = Some(&spec.name).filter(|_| !spec.volumes.is_empty());
+    let app = (!spec.volumes.is_empty()).then_some(&spec.name);
     let stack = spec.stack.iter().filter(|_| !spec.stack_volumes.is_empty());
     app.into_iter().chain(stack)
 }

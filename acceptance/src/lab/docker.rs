@@ -1,30 +1,47 @@
-//! Runs Debian's Docker beside the Incus of a member, in that member's network. The daemon and its clients see only the
-//! root file system of Incus 7.0 and the lab's folder. The lab's teardown ends the daemon and its containers.
+//! Runs Debian's Docker beside the Incus of a member, in that member's network and with its real firewall rules. The
+//! daemon sees only the root file system of Incus 7.0 and the lab's folder. The lab's teardown ends the daemon and its
+//! containers, and so does a power cut of the member.
 
 use std::fs::{self, File};
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
+use rustix::process::Signal;
 
 use super::mirror::Server;
-use super::{Incus, Lab, enter};
-use crate::process::{Missing, run, spawn_logged, tool, wait_until};
+use super::record::Host;
+use super::{Incus, Lab, enter, registry, remove_folder};
+use crate::process::{self, Missing, run, spawn_logged, wait_until};
 
 const DAEMON: &str = "usr/sbin/dockerd";
 
-const SOCKET: &str = "docker.sock";
+/// The clients, and their places below [`Docker::folder`].
+const CLIENTS: [(&str, &str); 2] = [
+    ("usr/bin/docker", "bin/docker"),
+    (
+        "usr/libexec/docker/cli-plugins/docker-compose",
+        "client/cli-plugins/docker-compose",
+    ),
+];
 
-/// A Docker daemon. It pulls from the lab's [`Mirror`](super::Mirror).
+const TIMEOUT: Duration = Duration::from_secs(120);
+
+/// A Docker daemon. It pulls from the lab's [`Mirror`](super::Mirror) and [`Registry`](super::Registry).
 #[derive(Debug)]
 pub struct Docker {
-    daemon: Server,
+    daemon: Option<Server>,
+    place: Host,
+    tree: PathBuf,
+    cgroup: String,
     folder: PathBuf,
 }
 
 impl Lab {
-    /// Starts Docker on the first member, and waits until it answers.
+    /// Starts Docker on the first member, and waits until it answers. Incus has turned forwarding on by then, so Docker
+    /// leaves the policy of `FORWARD` alone.
     pub fn docker(&self) -> Result<Docker> {
         let tree = Incus::V7.rootfs();
         let tree = tree.context("Incus 7.0 has no file system of its own")?;
@@ -34,50 +51,118 @@ impl Lab {
             return Err(Missing(missing).into());
         }
         let folder = self.directory().join("docker");
-        fs::create_dir(&folder)?;
-        let mut command = enter::enter(self.first().place(), Some(tree));
-        // Like a service, the daemon gets no variable of this shell, such as a proxy.
-        command
-            .args(["env", "-i", "PATH=/usr/sbin:/usr/bin", "dockerd"])
-            .arg(host_flag(&folder))
-            .arg(format!("--cgroup-parent=/{}", self.id()));
-        for flag in ["data-root", "exec-root", "pidfile"] {
-            command.arg(format!("--{flag}")).arg(folder.join(flag));
+        for (client, link) in CLIENTS {
+            let link = folder.join(link);
+            fs::create_dir_all(link.parent().unwrap_or(&folder))?;
+            symlink(tree.join(client), link)?;
         }
-        let log = folder.with_extension("out");
-        let daemon = Server(spawn_logged(&mut command, File::create(&log)?)?);
-        let mut docker = Docker { daemon, folder };
-        let answers = wait_until("Docker answers", Duration::from_secs(60), || {
-            if let Some(status) = docker.daemon.0.try_wait()? {
-                bail!("Docker has exited ({status})");
-            }
-            // The socket appears only after the daemon has entered its namespaces.
-            Ok(docker.folder.join(SOCKET).exists() && run(docker.client().arg("info")).is_ok())
-        });
-        answers.with_context(|| fs::read_to_string(&log).unwrap_or_default())?;
+        let mut docker = Docker {
+            daemon: None,
+            place: self.first().place().clone(),
+            tree,
+            cgroup: format!("/{}", self.id()),
+            folder,
+        };
+        docker.start()?;
         Ok(docker)
+    }
+
+    /// Like [`Lab::docker`], on a server where Docker has started before Incus. Docker turns forwarding on itself
+    /// there, and makes the server drop forwarded packets.
+    pub fn docker_before_incus(&self) -> Result<Docker> {
+        self.first().disable_forwarding()?;
+        self.docker()
     }
 }
 
 impl Docker {
-    /// Returns the folder in which the clients work.
+    /// Starts the daemon after [`Docker::stop`] or a power cut, and waits until it answers. Its data has stayed.
+    pub fn start(&mut self) -> Result<()> {
+        self.stop()?;
+        // A server has these in `/run`.
+        let runtime = self.folder.join("run");
+        remove_folder(&runtime)?;
+        fs::create_dir(&runtime)?;
+        let mut command = enter::enter(&self.place, Some(self.tree.clone()));
+        // Like a service, the daemon gets no variable of this shell, such as a proxy.
+        command
+            .args(["env", "-i", "PATH=/usr/sbin:/usr/bin", "dockerd"])
+            .arg(format!("--host={}", self.host()))
+            .arg(format!("--cgroup-parent={}", self.cgroup))
+            .arg(format!("--insecure-registry={}/32", registry::ADDRESS))
+            .arg("--data-root")
+            .arg(self.folder.join("data-root"));
+        for flag in ["exec-root", "pidfile"] {
+            command.arg(format!("--{flag}")).arg(runtime.join(flag));
+        }
+        let log = self.folder.with_extension("out");
+        let output = File::options().create(true).append(true).open(&log)?;
+        let mut daemon = Server(spawn_logged(&mut command, output)?);
+        let answers = wait_until("Docker answers", TIMEOUT, || {
+            if let Some(status) = daemon.0.try_wait()? {
+                bail!("Docker has exited ({status})");
+            }
+            Ok(self.socket().exists() && self.run(&["info"]).is_ok())
+        });
+        self.daemon = Some(daemon);
+        answers.with_context(|| fs::read_to_string(&log).unwrap_or_default())
+    }
+
+    /// Stops the daemon as its service manager does. It stops its containers, and leaves its firewall rules.
+    pub fn stop(&mut self) -> Result<()> {
+        let Some(mut daemon) = self.daemon.take() else {
+            return Ok(());
+        };
+        if daemon.0.try_wait()?.is_none() {
+            process::signal(daemon.0.id(), Signal::TERM);
+        }
+        wait_until("Docker has stopped", TIMEOUT, || {
+            Ok(daemon.0.try_wait()?.is_some())
+        })
+    }
+
+    pub fn restart(&mut self) -> Result<()> {
+        self.stop()?;
+        self.start()
+    }
+
+    /// Returns the folder in which the clients work. The daemon can bind-mount anything below the lab's folder.
     pub fn folder(&self) -> &Path {
         &self.folder
     }
 
-    /// Returns the command `docker`, which runs in the daemon's namespaces.
+    /// Returns the value for `DOCKER_HOST`.
+    pub fn host(&self) -> String {
+        format!("unix://{}", self.socket().display())
+    }
+
+    /// Returns the variables with which any program of this machine finds `docker`, `docker compose` and this daemon.
+    pub fn environment(&self) -> [(&'static str, String); 3] {
+        let below = |name| self.folder.join(name).display().to_string();
+        let path = std::env::var("PATH").unwrap_or_default();
+        [
+            ("DOCKER_HOST", self.host()),
+            ("DOCKER_CONFIG", below("client")),
+            ("PATH", format!("{}:{path}", below("bin"))),
+        ]
+    }
+
+    /// Returns the command `docker` for this daemon.
     pub fn client(&self) -> Command {
-        let mut command = tool("nsenter", &["--mount", "--net"]);
+        let mut command = Command::new(self.folder.join("bin/docker"));
         command
-            .arg(format!("--target={}", self.daemon.0.id()))
-            .args(["env", "-i", "-C"])
-            .arg(&self.folder)
-            .args(["PATH=/usr/bin", "HOME=/root", "docker"])
-            .arg(host_flag(&self.folder));
+            .env_clear()
+            .envs(self.environment())
+            .current_dir(&self.folder);
         command
     }
-}
 
-fn host_flag(folder: &Path) -> String {
-    format!("--host=unix://{}", folder.join(SOCKET).display())
+    /// Runs `docker` with these arguments, such as `compose up`, and returns its output.
+    pub fn run(&self, arguments: &[&str]) -> Result<String> {
+        run(self.client().args(arguments))
+    }
+
+    fn socket(&self) -> PathBuf {
+        self.folder.join("run/docker.sock")
+    }
 }

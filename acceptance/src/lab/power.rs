@@ -1,13 +1,13 @@
-//! Cuts and restores the power of members like IncusOS. Unlike [`Member::power_off`], this also ends what the kernel does
+//! Cuts and restores the power of members. Unlike [`Member::power_off`], this also ends what the kernel does
 //! in a member's network namespace.
 
-use std::thread;
 use std::time::Duration;
+use std::{fs, thread};
 
 use anyhow::{Context as _, Result};
 
-use super::{Lab, Member, containers};
-use crate::process::wait_until;
+use super::{Incus, Lab, Member, containers};
+use crate::process::{in_network, wait_until};
 
 /// The time for a boot, which includes the wait for the quorum.
 const BOOT_TIMEOUT: Duration = Duration::from_secs(300);
@@ -24,7 +24,10 @@ impl Lab {
                 .for_each(containers::Container::thaw);
             member.power_off()?;
         }
-        members.iter().try_for_each(|member| member.reset_network())
+        members.iter().try_for_each(|member| match member.incus() {
+            Incus::Os => member.reset_network(),
+            _ => member.reset_plain_network(),
+        })
     }
 
     /// Boots members at once, and waits until their daemons are ready.
@@ -63,6 +66,24 @@ impl Lab {
                 thread::sleep(Duration::from_millis(200));
             }
             Ok((work.join().ok().context("the work panicked")??, count))
+        })
+    }
+}
+
+impl Member {
+    /// Leaves only what plain Linux has at its boot: its card, no rules, and no forwarding.
+    fn reset_plain_network(&self) -> Result<()> {
+        let script = "for link in $(ip -brief link show | cut -d ' ' -f 1 | cut -d @ -f 1); do
+                case $link in lo | eth0 | br0) ;; *) ip link delete $link || true ;; esac
+            done
+            nft flush ruleset";
+        self.run(&["sh", "-ec", script], "")?;
+        self.disable_forwarding()
+    }
+
+    pub(super) fn disable_forwarding(&self) -> Result<()> {
+        in_network(&self.network(), || {
+            Ok(fs::write("/proc/sys/net/ipv4/ip_forward", "0")?)
         })
     }
 }

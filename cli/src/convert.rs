@@ -1,10 +1,10 @@
 //! `homelabctl convert`: chooses the converter, writes its files, and prints its report.
 
-mod destination;
+pub(crate) mod destination;
 mod json;
-mod report;
-mod save;
-mod summary;
+pub(crate) mod report;
+pub(crate) mod save;
+pub(crate) mod summary;
 
 use std::error::Error;
 use std::io::{self, Write as _};

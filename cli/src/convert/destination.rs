@@ -26,7 +26,7 @@ const IMAGES_TIMEOUT: Duration = Duration::from_secs(120);
 const PARALLEL_IMAGES: usize = 8;
 
 /// Says on stderr what it waits for, and what it could not read.
-pub(super) fn read(project: &Path, images: BTreeSet<String>) -> io::Result<Destination> {
+pub(crate) fn read(project: &Path, images: BTreeSet<String>) -> io::Result<Destination> {
     let mut destination = Destination::default();
     if images.is_empty() {
         return Ok(destination);

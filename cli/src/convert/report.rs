@@ -8,7 +8,7 @@ use convert::{Diagnostic, Report, Severity};
 use crate::output::{Palette, plain};
 
 /// Lists the diagnostics by severity. If there are errors, lists only those.
-pub(super) fn format(report: &Report, palette: &Palette) -> String {
+pub(crate) fn format(report: &Report, palette: &Palette) -> String {
     let diagnostics = Vec::from_iter(report.iter());
     let mut text = String::new();
     for section in diagnostics.chunk_by(|left, right| left.severity == right.severity) {

@@ -9,7 +9,7 @@ use crate::secret::Import;
 use crate::{new_files, project};
 
 /// Writes the files, the secrets, and `report` with its path. Returns what to tell the user.
-pub(super) fn save(
+pub(crate) fn save(
     conversion: Conversion,
     folder: &Path,
     import: Option<Import>,
@@ -55,7 +55,7 @@ pub(super) fn save(
 }
 
 /// Returns a free path for the full report. A later run skips the converted projects, so it can't print theirs again.
-pub(super) fn report_path(folder: &Path) -> PathBuf {
+pub(crate) fn report_path(folder: &Path) -> PathBuf {
     let (mut path, mut number) = (folder.join("convert-report.txt"), 1);
     while path.symlink_metadata().is_ok() {
         number += 1;

@@ -14,7 +14,7 @@ use crate::output::{Palette, plain};
 const SHOWN: usize = 8;
 
 /// Lists the first error of each project, and the most frequent warnings and tasks.
-pub(super) fn short(batch: &Batch, palette: &Palette) -> String {
+pub(crate) fn short(batch: &Batch, palette: &Palette) -> String {
     let (failed, converted): (Vec<_>, Vec<_>) = batch
         .projects
         .iter()
@@ -60,7 +60,7 @@ pub(super) fn short(batch: &Batch, palette: &Palette) -> String {
 }
 
 /// Lists everything, project by project.
-pub(super) fn full(batch: &Batch, palette: &Palette) -> String {
+pub(crate) fn full(batch: &Batch, palette: &Palette) -> String {
     let mut text = report::format(&batch.conversion.report, palette);
     for (file, own) in &batch.projects {
         let heading = format!("== {}", plain(&file.to_string_lossy()));
@@ -74,7 +74,7 @@ pub(super) fn full(batch: &Batch, palette: &Palette) -> String {
     text
 }
 
-pub(super) fn counts(batch: &Batch) -> String {
+pub(crate) fn counts(batch: &Batch) -> String {
     let new = batch.projects.len();
     let converted = batch
         .projects

@@ -5,6 +5,8 @@
 // Values, which know nothing of a project.
 mod cache;
 mod conceal;
+mod converted;
+mod docker;
 mod label;
 mod merge;
 mod options;
@@ -54,12 +56,19 @@ mod batch;
 mod discover;
 mod project;
 mod run;
+mod running;
 
 #[cfg(test)]
 mod tests;
 
-pub use batch::{Batch, convert_all};
+pub use batch::convert_all;
+pub use run::Batch;
+pub use running::convert_running;
+
+pub use crate::input::{Files, LocalFiles, Metadata};
+pub use converted::{ConvertedService, ConvertedVolume, RequiredVariable};
 pub use discover::{Input, SearchResult, discover};
+pub use docker::{Deployment, DockerHost, Running, RunningService};
 pub use naming::valid_name;
 pub use options::{Destination, Layout, Options};
 pub(crate) use secrets::has_secret;
@@ -86,9 +95,8 @@ pub fn convert(options: &Options) -> Result<Conversion, Report> {
         );
         return Err(Diagnostic::error(&Location::of_file(&options.file), message).into());
     }
-    let (conversion, mut reports) =
-        run::convert(std::slice::from_ref(&options), &output, &mut cache)?;
-    let mut report = reports.pop().unwrap_or_default();
+    let mut batch = run::convert(std::slice::from_ref(&options), &output, &mut cache)?;
+    let (_, mut report) = batch.projects.pop().unwrap_or_default();
     if report.has_errors() {
         return Err(report);
     }
@@ -100,6 +108,6 @@ pub fn convert(options: &Options) -> Result<Conversion, Report> {
     survey.warn_of_nested(|_| false, &mut report);
     Ok(Conversion {
         report,
-        ..conversion
+        ..batch.conversion
     })
 }

@@ -1,21 +1,23 @@
 //! Reads input files as editors save them, up to a size limit.
 
-use std::fs::File;
-use std::io::{self, Read};
+mod files;
+mod remembered;
+
+use std::io;
 use std::path::Path;
-use std::sync::OnceLock;
+
+pub(crate) use files::is_file;
+pub use files::{Files, LocalFiles, Metadata};
+pub(crate) use remembered::Remembered;
 
 use crate::report::{Diagnostic, Location};
 
 /// The size limit of one input file.
 pub(crate) const MAX_BYTES: usize = 1 << 20;
 
-/// Reads a file, or stdin for `-`. Fails with [`io::ErrorKind::FileTooLarge`] above [`MAX_BYTES`], without reading the rest.
-pub(crate) fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
-    let bytes = match File::open(path) {
-        Err(_) if path == Path::new("-") => read_stdin()?,
-        file => read_limited(file?)?,
-    };
+/// Fails with [`io::ErrorKind::FileTooLarge`] above [`MAX_BYTES`], without reading the rest.
+pub(crate) fn read_bytes(files: &dyn Files, path: &Path) -> io::Result<Vec<u8>> {
+    let bytes = files.read(path, MAX_BYTES as u64 + 1)?;
     if bytes.len() > MAX_BYTES {
         return Err(io::Error::new(
             io::ErrorKind::FileTooLarge,
@@ -25,23 +27,10 @@ pub(crate) fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-fn read_limited(reader: impl Read) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    reader.take(MAX_BYTES as u64 + 1).read_to_end(&mut bytes)?;
-    Ok(bytes)
-}
-
-/// A conversion reads its main file several times, so the first call keeps the input.
-fn read_stdin() -> io::Result<Vec<u8>> {
-    static INPUT: OnceLock<Result<Vec<u8>, io::ErrorKind>> = OnceLock::new();
-    let input = INPUT.get_or_init(|| read_limited(io::stdin()).map_err(|error| error.kind()));
-    Ok(input.clone()?)
-}
-
 /// Reads a text file in UTF-8 or UTF-16. Drops a byte order mark, and turns each line ending into `\n`.
-pub(crate) fn read_text(path: &Path) -> Result<String, Diagnostic> {
+pub(crate) fn read_text(files: &dyn Files, path: &Path) -> Result<String, Diagnostic> {
     let file = Location::of_file(path);
-    let bytes = read_bytes(path)
+    let bytes = read_bytes(files, path)
         .map_err(|error| Diagnostic::error(&file, format!("The file can't be read: {error}.")))?;
     let (text, _, has_errors) = encoding_rs::UTF_8.decode(&bytes);
     let text = text.replace("\r\n", "\n").replace('\r', "\n");
@@ -64,7 +53,7 @@ mod tests {
     fn read(bytes: impl AsRef<[u8]>) -> Result<String, Diagnostic> {
         let file = tempfile::NamedTempFile::new().expect("a file");
         std::fs::write(&file, bytes).expect("a write");
-        read_text(file.path())
+        read_text(&LocalFiles, file.path())
     }
 
     #[test]

@@ -85,6 +85,13 @@ impl Node {
         }
     }
 
+    /// Returns a copy of a mapping in which `key` has this value.
+    pub(crate) fn with(&self, key: &str, value: Node) -> Result<Node, Diagnostic> {
+        let mut entries = self.without(key).entries()?.to_vec();
+        entries.push((key.into(), value));
+        Ok(self.with_entries(entries))
+    }
+
     /// Returns a copy that lacks `key`.
     pub(crate) fn without(&self, key: &str) -> Node {
         match &self.value {

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use super::context::Context;
+use super::converted::{ConvertedService, ConvertedVolume};
 use super::label::host_label;
 use super::text::Text;
 use super::variables::secrets_file;
@@ -64,6 +65,9 @@ pub(super) struct App<'a> {
     pub(super) secret_names: Names,
     /// The first setting that only one member can satisfy.
     pub(super) member_setting: Option<Location>,
+    pub(super) volumes: Vec<ConvertedVolume>,
+    /// The paths in the container whose source is one of the user's on the member.
+    pub(super) member_paths: Vec<String>,
 }
 
 impl<'a> App<'a> {
@@ -97,6 +101,8 @@ impl<'a> App<'a> {
             device_names,
             secret_names: Names::default(),
             member_setting: None,
+            volumes: Vec::new(),
+            member_paths: Vec::new(),
         })
     }
 
@@ -192,6 +198,22 @@ impl<'a> App<'a> {
     /// Reports the unknown keys and what the provider would refuse, and returns the resource.
     pub(super) fn finish(mut self, context: &mut Context<'_>) -> Block {
         let (r#type, is_job) = (self.resource_type(), self.is_job());
+        let converted = ConvertedService {
+            project: context.project.name_variable.clone().unwrap_or_default(),
+            service: self.service.to_owned(),
+            file: context.file_name(),
+            name: self.name.clone(),
+            address: self.address(),
+            is_job,
+            stack: self
+                .body
+                .get("stack")
+                .map(|_| context.stack_name().to_owned()),
+            has_service: self.body.get("service").is_some(),
+            volumes: std::mem::take(&mut self.volumes),
+            member_paths: std::mem::take(&mut self.member_paths),
+        };
+        context.output.services.push(converted);
         if !self.secret_maps.is_empty() {
             let own = self.secrets().clone();
             self.secret_maps

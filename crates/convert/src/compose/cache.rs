@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
+use crate::input::{self, Files};
 use crate::report::Result;
 use crate::yaml::{self, Node};
 
@@ -19,15 +20,15 @@ pub(super) struct Cache {
 
 impl Cache {
     /// Reads a file of `--env-file`. It may be a pipe, which has its text only once.
-    pub(super) fn env_file(&mut self, path: &Path) -> Result<Rc<str>> {
+    pub(super) fn env_file(&mut self, files: &dyn Files, path: &Path) -> Result<Rc<str>> {
         if !self.env_files.contains_key(path) {
             self.env_files
-                .insert(path.to_owned(), crate::input::read_text(path)?.into());
+                .insert(path.to_owned(), input::read_text(files, path)?.into());
         }
         Ok(Rc::clone(&self.env_files[path]))
     }
 
-    pub(super) fn read(&mut self, path: &Path) -> Result<Rc<[Node]>> {
+    pub(super) fn read(&mut self, files: &dyn Files, path: &Path) -> Result<Rc<[Node]>> {
         if let Some(documents) = self.files.get(path) {
             return Ok(Rc::clone(documents));
         }
@@ -35,7 +36,7 @@ impl Cache {
             self.files.clear();
             self.size = 0;
         }
-        let documents: Rc<[Node]> = yaml::read(path)?.into();
+        let documents: Rc<[Node]> = yaml::read(files, path)?.into();
         self.size += documents.iter().map(Node::size).sum::<usize>();
         self.files.insert(path.to_owned(), Rc::clone(&documents));
         Ok(documents)

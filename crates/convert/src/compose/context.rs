@@ -10,6 +10,7 @@ use std::time::Duration;
 use domain_spec::value::duration;
 
 use super::cache::Cache;
+use super::converted::ConvertedService;
 use super::exports::Exports;
 use super::grouping::JointStack;
 use super::neighbours::Neighbours;
@@ -17,6 +18,7 @@ use super::options::{Layout, Options};
 use super::text::Text;
 use super::variables::Variables;
 use crate::hcl::Expr;
+use crate::input;
 use crate::report::{Diagnostic, Location, Report, Result};
 use crate::yaml::{Node, Value};
 use dotenv::Pair;
@@ -40,6 +42,8 @@ pub(super) struct Context<'a> {
     scopes: Vec<(Option<usize>, Scope)>,
     /// The bytes that count against [`MAX_EXPANSION`].
     expansion: usize,
+    /// Whether `${NAME:-default}` stays an unset variable, so that a container can tell its value.
+    pub(super) ignores_defaults: bool,
 }
 
 #[derive(Default)]
@@ -61,6 +65,7 @@ pub(super) struct Output {
     /// The config files for the output folder, by their path in it.
     pub(super) copies: BTreeMap<PathBuf, Vec<u8>>,
     pub(super) exports: Exports,
+    pub(super) services: Vec<ConvertedService>,
 }
 
 impl<'a> Context<'a> {
@@ -79,9 +84,24 @@ impl<'a> Context<'a> {
             output: Output::default(),
             scopes: vec![(None, Scope::new())],
             expansion: 0,
+            ignores_defaults: false,
         };
+        if options.running().is_some() {
+            options
+                .environment
+                .keys()
+                .for_each(|name| context.variables.keep_private(name));
+        }
         for path in &options.env_files {
-            context.define(0, path, &cache.env_file(path)?)?;
+            // Docker also records the path of a pipe.
+            if options.running().is_some() && !input::is_file(options.files(), path) {
+                context.report.warn(
+                    &Location::of_file(path),
+                    "The file is missing, so the variables have the values of the containers.",
+                );
+            } else {
+                context.define(0, path, &cache.env_file(options.files(), path)?)?;
+            }
         }
         if options.env_files.is_empty() {
             context.define_defaults(0, options.folder())?;
@@ -100,6 +120,11 @@ impl<'a> Context<'a> {
             Some(namespace) => format!("{}_{name}", crate::hcl::identifier(namespace)),
             None => name.to_owned(),
         }
+    }
+
+    /// Returns the name of the file that gets the apps.
+    pub(super) fn file_name(&self) -> String {
+        format!("{}.tf", self.namespace().unwrap_or("main"))
     }
 
     /// Returns the stack that the project shares with others.

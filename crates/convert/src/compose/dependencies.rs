@@ -151,6 +151,7 @@ fn resolve(
         }
         (None, _) if !dependency.is_required => context.report.ignore(&node.location, format!("The optional service {service} is not converted.")),
         (None, Some(Absence::Skipped)) => context.report.warn(&node.location, format!("The app needs the service {service}, which `--skip` leaves out.")),
+        (None, Some(Absence::NoContainer)) => context.report.warn(&node.location, format!("The app needs the service {service}, which has no container and is left out.")),
         (None, Some(Absence::InactiveProfile)) => return Err(node.error(format!("The service {service} is in no active profile. Add its `--profile`, or `--skip {service}`."))),
         (None, None) => return Err(node.error(format!("The project has no service {service}."))),
     }

@@ -1,4 +1,4 @@
-//! Finds the projects that the paths of a command line stand for.
+//! Finds the projects that the paths of a command line stand for. They are on this computer.
 
 use std::collections::HashSet;
 use std::fs;
@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use super::load::{find_file, has_default_name};
 use super::paths::identity;
-use crate::input;
+use crate::input::{self, LocalFiles};
 use crate::report::{Diagnostic, Location, Report, Result};
 use crate::yaml::{self, Node};
 
@@ -106,7 +106,7 @@ impl SearchResult {
     }
 
     fn search(&mut self, folder: &Path, depth: usize) -> Result<()> {
-        if !self.folders.insert(identity(folder)) {
+        if !self.folders.insert(identity(&LocalFiles, folder)) {
             return Ok(());
         }
         let location = Location::of_file(folder);
@@ -199,9 +199,9 @@ fn is_override(path: &Path) -> bool {
 /// Whether a document of the file passes `test`. A broken file counts if a line begins with `key`, so that its error shows.
 fn has_document(path: &Path, key: &str, test: impl Fn(&Node) -> bool) -> bool {
     is_yaml(path)
-        && match yaml::read(path) {
+        && match yaml::read(&LocalFiles, path) {
             Ok(documents) => documents.iter().any(test),
-            Err(_) => input::read_text(path)
+            Err(_) => input::read_text(&LocalFiles, path)
                 .is_ok_and(|text| text.lines().any(|line| line.starts_with(key))),
         }
 }
@@ -240,7 +240,7 @@ pub(super) fn is_other_project(file: &Path, main: &Path) -> bool {
     // A pipe can be read only once.
     let read = |path: &Path| {
         path.is_file()
-            .then(|| yaml::read(path).ok()?.into_iter().next())
+            .then(|| yaml::read(&LocalFiles, path).ok()?.into_iter().next())
             .flatten()
     };
     let is_elsewhere = is_in_other_folder(file, main);
@@ -255,7 +255,8 @@ pub(super) fn is_other_project(file: &Path, main: &Path) -> bool {
 
 /// Whether `file` is the `compose.yaml` of another folder than that of `main`.
 fn is_in_other_folder(file: &Path, main: &Path) -> bool {
-    has_default_name(file) && identity(file).parent() != identity(main).parent()
+    has_default_name(file)
+        && identity(&LocalFiles, file).parent() != identity(&LocalFiles, main).parent()
 }
 
 fn text_of<'n>(document: &'n Node, key: &str) -> Option<&'n str> {

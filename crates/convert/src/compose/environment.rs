@@ -1,5 +1,6 @@
 //! Converts `environment` and `env_file` to `workload.environment` and `secrets_wo`.
 
+pub(super) mod container;
 mod json;
 
 use super::app::App;
@@ -10,19 +11,47 @@ use super::context::{Context, entries, last_wins};
 use super::network;
 use super::secrets::{Program, is_secret};
 use super::variables::VariableKind;
-use crate::report::Result;
+use crate::report::{Location, Result};
 use crate::yaml::{Fields, Node, Value};
 
-/// Returns the variables of a service. A key without a value inherits one from the shell or from `.env`.
+/// The variables that a Compose file gives a service.
+pub(super) struct Declared {
+    pub(super) pairs: Vec<Pair>,
+    /// The required files of `env_file` that don't exist.
+    missing: Vec<(String, Location)>,
+}
+
+/// Returns the variables of a service.
 pub(super) fn read(app: &mut App<'_>, context: &mut Context<'_>) -> Vec<Pair> {
-    let mut pairs = Vec::new();
-    if let Some(files) = app.fields.take("env_file") {
+    let [_, environment] = ["env_file", "environment"].map(|key| app.fields.take(key));
+    let declared = declared(app.node, context);
+    if let Some(running) = context.options.container(app.service) {
+        return container::follow(declared, running, app.node, context);
+    }
+    environment.inspect(|node| warn_of_numbers(node, context));
+    for (path, location) in declared.missing {
+        let description = format!(
+            "The file {path} is missing. Give its variables as a map, such as {{ NAME = \"value\" }}."
+        );
+        let name = path.trim_start_matches(['.', '/']);
+        app.secret_maps.push(context.variables.ask(
+            name,
+            VariableKind::SecretMap(description),
+            &location,
+        ));
+    }
+    declared.pairs
+}
+
+/// A key without a value inherits one from the shell or from `.env`.
+pub(super) fn declared(service: &Node, context: &mut Context<'_>) -> Declared {
+    let (mut pairs, mut missing) = (Vec::new(), Vec::new());
+    if let Some(files) = service.get("env_file") {
         context.each(files, |file, context| {
-            read_file(app, file, context).map(|more| pairs.extend(more))
+            read_file(file, &mut missing, context).map(|more| pairs.extend(more))
         });
     }
-    if let Some(node) = app.fields.take("environment") {
-        warn_of_numbers(node, context);
+    if let Some(node) = service.get("environment") {
         pairs.extend(context.pairs(node));
     }
     let mut pairs = last_wins(pairs, |pair| pair.key.clone());
@@ -41,10 +70,14 @@ pub(super) fn read(app: &mut App<'_>, context: &mut Context<'_>) -> Vec<Pair> {
             );
         }
     }
-    pairs
+    Declared { pairs, missing }
 }
 
-fn read_file(app: &mut App<'_>, node: &Node, context: &mut Context<'_>) -> Result<Vec<Pair>> {
+fn read_file(
+    node: &Node,
+    missing: &mut Vec<(String, Location)>,
+    context: &mut Context<'_>,
+) -> Result<Vec<Pair>> {
     let (mut path, mut is_required, mut format) = (Some(node), true, Format::Compose);
     if let Ok(mut fields) = Fields::of(node) {
         path = fields.take("path");
@@ -60,18 +93,10 @@ fn read_file(app: &mut App<'_>, node: &Node, context: &mut Context<'_>) -> Resul
     let file = context.options.folder().join(&path);
     if context.is_exhausted() {
         return Ok(Vec::new());
-    } else if file.exists() {
+    } else if context.options.files().metadata(&file).is_ok() {
         return dotenv::read(&file, format, context);
     } else if is_required {
-        let description = format!(
-            "The file {path} is missing. Give its variables as a map, such as {{ NAME = \"value\" }}."
-        );
-        let name = path.trim_start_matches(['.', '/']);
-        app.secret_maps.push(context.variables.ask(
-            name,
-            VariableKind::SecretMap(description),
-            &node.location,
-        ));
+        missing.push((path, node.location.clone()));
     } else {
         context
             .report

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::converted::RequiredVariable;
 use super::facts::Fact;
 use super::grouping::StackRequirements;
 use super::stack::Stack;
@@ -11,6 +12,8 @@ use crate::hcl::Block;
 pub(super) struct Exports {
     pub(super) facts: BTreeSet<Fact>,
     pub(super) files: BTreeMap<String, Vec<Block>>,
+    /// Its variables without a default, and those of `files`.
+    pub(super) required: Vec<RequiredVariable>,
     /// The absolute paths in `facts` that the Compose file has as relative ones.
     pub(super) relative_places: BTreeSet<String>,
     pub(super) needs: StackRequirements,

@@ -13,7 +13,7 @@ use super::secrets::is_secret;
 use super::text::Text;
 use super::variables::VariableKind;
 use crate::hcl::{Expr, Object, identifier};
-use crate::input;
+use crate::input::{self, Files, LocalFiles};
 use crate::report::{Diagnostic, Location, Result};
 
 /// Adds an entry to `files`.
@@ -32,7 +32,7 @@ pub(super) fn add(
     }
 }
 
-/// Returns the path on this machine that a path of the Compose file stands for.
+/// Returns the path on the machine of the input that a path of the Compose file stands for.
 pub(super) fn local_path(source: &Text, context: &Context<'_>) -> Option<PathBuf> {
     let path = source.known()?;
     match path.strip_prefix("~/") {
@@ -59,9 +59,11 @@ pub(super) fn from_path(
     let name = target.rsplit('/').next().unwrap_or_default();
     let text = str::from_utf8(&bytes).ok();
     network::warn_of_docker_dns(text.unwrap_or_default(), location, context);
-    let private = private_access(&path);
+    let files = context.options.files();
+    let private = private_access(files, &path);
     // With a strict umask, others can't read the Compose file either.
-    let is_kept_private = private.is_some() && private_access(&context.options.file).is_none();
+    let is_kept_private =
+        private.is_some() && private_access(files, &context.options.file).is_none();
     let has_secret =
         is_kept_private || has_secret_name(name) || has_secret(text.unwrap_or_default());
     let mut file = match (has_secret, text.is_some()) {
@@ -88,7 +90,10 @@ pub(super) fn from_path(
     if let Some((mode, owner)) = private.filter(|_| has_secret) {
         file.set("mode", mode);
         file.set("owner", owner);
-    } else if is_executable(&path) {
+    } else if files
+        .metadata(&path)
+        .is_ok_and(|metadata| metadata.mode & 0o111 != 0)
+    {
         file.set("mode", "0755");
     }
     Ok(file)
@@ -97,19 +102,24 @@ pub(super) fn from_path(
 /// Puts the `text` of a file into the secrets file. Without one, OpenTofu reads the original.
 fn secret_content(path: &Path, text: &str, location: &Location, context: &mut Context<'_>) -> Expr {
     let file = path.file_name().unwrap_or_default().to_string_lossy();
-    if let Some((content, name)) = context.variables.store_file(&file, text, location) {
+    if context.variables.has_secrets_file() {
+        let (content, name) = context.variables.store_file(&file, text, location);
         context.report.guess(location, format!("The file has a secret, so all of it goes into the secrets file. To change it, run `homelabctl secret set {name} <FILE`."));
         return content;
+    }
+    // OpenTofu can't read the original on a Docker host.
+    if context.options.running().is_some() {
+        return context.variables.store_file(&file, text, location).0;
     }
     context.report.todo(location, "The file has a secret, so OpenTofu reads the original and stores nothing of it. Keep it there, and set a higher `secrets_wo_version` after each change.");
     Expr::Call("file", vec![original(path, context)])
 }
 
 /// Whether [`from_path`] accepts a file.
-pub(super) fn can_convert(path: &Path) -> bool {
+pub(super) fn can_convert(files: &dyn Files, path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let has_secret = has_secret_name(&name) || private_access(path).is_some();
-    input::read_bytes(path).is_ok_and(|bytes| str::from_utf8(&bytes).is_ok() || !has_secret)
+    let has_secret = has_secret_name(&name) || private_access(files, path).is_some();
+    input::read_bytes(files, path).is_ok_and(|bytes| str::from_utf8(&bytes).is_ok() || !has_secret)
 }
 
 fn has_secret_name(file: &str) -> bool {
@@ -119,17 +129,13 @@ fn has_secret_name(file: &str) -> bool {
 }
 
 /// Returns the mode and the owner of a file that others can't read.
-#[cfg(unix)]
-fn private_access(path: &Path) -> Option<(String, String)> {
-    use std::os::unix::fs::MetadataExt as _;
-    let metadata = path.metadata().ok().filter(|one| one.mode() & 0o004 == 0)?;
-    let owner = format!("{}:{}", metadata.uid(), metadata.gid());
-    Some((format!("{:04o}", metadata.mode() & 0o777), owner))
-}
-
-#[cfg(not(unix))]
-fn private_access(_path: &Path) -> Option<(String, String)> {
-    None
+fn private_access(files: &dyn Files, path: &Path) -> Option<(String, String)> {
+    let metadata = files
+        .metadata(path)
+        .ok()
+        .filter(|one| one.mode & 0o004 == 0)?;
+    let owner = format!("{}:{}", metadata.uid, metadata.gid);
+    Some((format!("{:04o}", metadata.mode & 0o777), owner))
 }
 
 /// Returns `None` if the file is missing.
@@ -138,11 +144,12 @@ fn read(
     location: &Location,
     context: &mut Context<'_>,
 ) -> Result<Option<(PathBuf, Vec<u8>)>> {
-    let Some(path) = local_path(source, context).filter(|path| path.is_file()) else {
+    let files = context.options.files();
+    let Some(path) = local_path(source, context).filter(|path| input::is_file(files, path)) else {
         return Ok(None);
     };
     context.charge(0, location)?;
-    let bytes = input::read_bytes(&path).map_err(|error| {
+    let bytes = input::read_bytes(files, &path).map_err(|error| {
         Diagnostic::error(
             location,
             format!("{} can't be read: {error}.", path.display()),
@@ -175,24 +182,21 @@ fn add_secret(app: &mut App<'_>, target: &str, content: Expr) -> String {
     name
 }
 
-/// Returns the path of a copy in the output folder. A file that needs no copy, or is outside the project, stays where it is.
+/// Returns the path of a copy in the output folder. A file of this computer stays where it is, if it needs no copy or is
+/// outside the project.
 fn copy(path: &Path, bytes: Vec<u8>, context: &mut Context<'_>) -> Expr {
-    let inside = absolute(path)
-        .strip_prefix(absolute(context.options.folder()))
-        .ok()
-        .map(Path::to_owned);
-    let needs_copy = context
-        .options
-        .out
-        .as_ref()
-        .is_some_and(|out| !absolute(path).starts_with(absolute(out)));
-    let Some(copy) = inside.filter(|_| needs_copy).map(|inside| {
-        Path::new("files")
-            .join(context.namespace().unwrap_or_default())
-            .join(inside)
-    }) else {
-        return original(path, context);
+    let options = context.options;
+    let [file, project] = [path, options.folder()].map(|path| absolute(options.files(), path));
+    let needs_copy = |out: &PathBuf| !file.starts_with(absolute(&LocalFiles, out));
+    let name = match (file.strip_prefix(project), options.running()) {
+        (Ok(inside), Some(_)) => inside.to_owned(),
+        (Err(_), Some(_)) => Path::new("_host").join(file.strip_prefix("/").unwrap_or(&file)),
+        (Ok(inside), None) if options.out.as_ref().is_some_and(needs_copy) => inside.to_owned(),
+        (_, None) => return original(path, context),
     };
+    let copy = Path::new("files")
+        .join(context.namespace().unwrap_or_default())
+        .join(name);
     let expr = in_module(&copy);
     context.output.copies.insert(copy, bytes);
     expr
@@ -200,8 +204,11 @@ fn copy(path: &Path, bytes: Vec<u8>, context: &mut Context<'_>) -> Expr {
 
 fn original(path: &Path, context: &Context<'_>) -> Expr {
     let (path, module) = (
-        absolute(path),
-        absolute(context.options.out.as_deref().unwrap_or(Path::new("."))),
+        absolute(&LocalFiles, path),
+        absolute(
+            &LocalFiles,
+            context.options.out.as_deref().unwrap_or(Path::new(".")),
+        ),
     );
     pathdiff::diff_paths(&path, module)
         .filter(|relative| relative.is_relative())
@@ -220,7 +227,7 @@ fn in_module(path: &Path) -> Expr {
 }
 
 /// Resolves the links of the folders on `path`, as far as they exist.
-fn absolute(path: &Path) -> PathBuf {
+fn absolute(files: &dyn Files, path: &Path) -> PathBuf {
     let mut resolved = PathBuf::new();
     for component in std::path::absolute(path)
         .unwrap_or_else(|_| path.to_owned())
@@ -231,21 +238,12 @@ fn absolute(path: &Path) -> PathBuf {
         } else {
             resolved.push(component);
         }
-        if resolved.is_dir() {
-            resolved = resolved.canonicalize().unwrap_or(resolved);
+        if files
+            .metadata(&resolved)
+            .is_ok_and(|metadata| metadata.is_folder)
+        {
+            resolved = files.canonicalize(&resolved).unwrap_or(resolved);
         }
     }
     resolved
-}
-
-#[cfg(unix)]
-fn is_executable(path: &Path) -> bool {
-    use std::os::unix::fs::PermissionsExt as _;
-    path.metadata()
-        .is_ok_and(|metadata| metadata.permissions().mode() & 0o111 != 0)
-}
-
-#[cfg(not(unix))]
-fn is_executable(path: &Path) -> bool {
-    path.extension().is_some_and(|extension| extension == "sh")
 }

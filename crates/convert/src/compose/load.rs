@@ -1,5 +1,6 @@
 //! Reads the files of a project, and makes one document of them.
 
+mod containers;
 mod extends;
 mod include;
 mod origin;
@@ -13,6 +14,7 @@ use super::context::Context;
 use super::merge::merge;
 use super::naming;
 use super::paths::{identity, normalize};
+use crate::input::{self, Files, LocalFiles};
 use crate::report::{Diagnostic, Location, Result};
 use crate::yaml::Node;
 use origin::Origin;
@@ -44,18 +46,18 @@ const MAX_READS: usize = 2000;
 
 /// Returns the Compose file of a folder, if it has one.
 pub(super) fn find_file(folder: &Path) -> Option<PathBuf> {
-    first_file(folder, NAMES)
+    first_file(&LocalFiles, folder, NAMES)
 }
 
 pub(super) fn has_default_name(file: &Path) -> bool {
     NAMES.iter().any(|name| file.ends_with(name))
 }
 
-fn first_file(folder: &Path, names: [&str; 4]) -> Option<PathBuf> {
+fn first_file(files: &dyn Files, folder: &Path, names: [&str; 4]) -> Option<PathBuf> {
     names
         .into_iter()
         .map(|name| folder.join(name))
-        .find(|path| path.is_file())
+        .find(|path| input::is_file(files, path))
 }
 
 /// The other files that a project reads, each by its [`identity`].
@@ -69,7 +71,7 @@ pub(super) struct References {
 /// Reads a project, and names it. Returns no document if the report has got an error.
 pub(super) fn document(context: &mut Context<'_>, cache: &mut Cache) -> (Option<Node>, References) {
     let mut loader = Loader {
-        open: vec![identity(&context.options.file)],
+        open: vec![identity(context.options.files(), &context.options.file)],
         context,
         cache,
         references: References::default(),
@@ -100,30 +102,36 @@ impl Loader<'_, '_> {
     fn main(&mut self) -> Result<Node> {
         let options = self.context.options;
         let main = Location::of_file(&options.file);
-        let automatic = first_file(self.context.options.folder(), OVERRIDE_NAMES)
-            .filter(|_| has_default_name(&options.file) && options.overrides.is_empty());
+        let files = options.files();
+        // Docker knows the files of a project that runs.
+        let may_have_more = options.overrides.is_empty() && options.running().is_none();
+        let automatic = (may_have_more && has_default_name(&options.file))
+            .then(|| first_file(files, options.folder(), OVERRIDE_NAMES))
+            .flatten();
         if let Some(path) = &automatic {
             self.context.report.guess(
                 &Location::of_file(path),
                 "The converter applied this override file, as `docker compose up` does.",
             );
         }
-        if self.context.setting("COMPOSE_FILE").is_some() && options.overrides.is_empty() {
+        if self.context.setting("COMPOSE_FILE").is_some() && may_have_more {
             self.context.report.warn(
                 &main,
                 "The converter doesn't read COMPOSE_FILE. Name its files on the command line.",
             );
         }
-        let mut documents = self.cache.read(&options.file)?.to_vec();
+        let mut documents = self.cache.read(files, &options.file)?.to_vec();
         for path in options.overrides.iter().chain(&automatic) {
-            self.references.included.insert(identity(path));
-            documents.extend_from_slice(&self.cache.read(path)?);
+            self.references.included.insert(identity(files, path));
+            documents.extend_from_slice(&self.cache.read(files, path)?);
         }
         // The paths of `include` and `extends` may use the name.
         let declared = documents.iter().rev().find_map(|one| one.get("name"));
         self.context.project = naming::name_project(declared, self.context)?;
-        self.resolve(&documents, &Origin::default())?
-            .ok_or_else(|| Diagnostic::error(&main, "The file is empty."))
+        let document = self
+            .resolve(&documents, &Origin::default())?
+            .ok_or_else(|| Diagnostic::error(&main, "The file is empty."))?;
+        containers::pin_images(&document, options)
     }
 
     /// Follows `include` and `extends` in each document, and then merges the documents.
@@ -165,10 +173,11 @@ impl Loader<'_, '_> {
     fn read_for(&mut self, path: &Path, setting: &Node) -> Result<Rc<[Node]>> {
         self.reads += 1;
         self.charge(0, setting)?;
-        if !path.is_file() {
+        let files = self.context.options.files();
+        if !input::is_file(files, path) {
             return Err(setting.error(format!("{} is no file. Check the path.", path.display())));
         }
-        self.cache.read(path)
+        self.cache.read(files, path)
     }
 
     fn charge(&mut self, size: usize, setting: &Node) -> Result<()> {

@@ -42,7 +42,15 @@ pub(super) fn name_project(
     declared: Option<&Node>,
     context: &mut Context<'_>,
 ) -> Result<ProjectNames> {
-    let folder = identity(context.options.folder());
+    if let Some(running) = context.options.running() {
+        return Ok(ProjectNames {
+            name: valid_name(context.options.name.as_ref().unwrap_or(&running.name)),
+            compose_name: running.name.clone(),
+            name_variable: Some(running.name.clone()),
+            has_chosen_name: true,
+        });
+    }
+    let folder = identity(context.options.files(), context.options.folder());
     let of_folder = folder.file_name().unwrap_or_default().to_string_lossy();
     let chosen = match context.setting("COMPOSE_PROJECT_NAME") {
         Some(name) => Some(name.to_owned()),

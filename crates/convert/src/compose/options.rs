@@ -6,8 +6,11 @@ use std::sync::Arc;
 
 use domain_spec::image::ImageConfig;
 
+use super::docker::{Deployment, DockerHost, Running, RunningService};
+use crate::input::{Files, LocalFiles};
+
 /// What to convert. The options have the meaning that they have in `docker compose`.
-#[derive(Debug, Clone, Default)]
+#[derive(Clone, Default)]
 pub struct Options {
     /// The main file. Relative paths start at its folder.
     pub file: PathBuf,
@@ -39,11 +42,38 @@ pub struct Options {
     /// The names in the secrets file of the output folder. If unset, secrets become variables.
     pub stored_secrets: Option<Arc<BTreeSet<String>>>,
     pub destination: Arc<Destination>,
+    /// The containers of the project. Callers leave it unset.
+    pub deployment: Option<Arc<Deployment>>,
 }
 
 impl Options {
-    /// Returns the folder of the main file.
+    /// Returns the machine that has the input.
+    pub(super) fn files(&self) -> &dyn Files {
+        self.host().map_or(&LocalFiles, |host| &*host.files)
+    }
+
+    pub(super) fn host(&self) -> Option<&DockerHost> {
+        Some(&self.deployment.as_ref()?.host)
+    }
+
+    pub(super) fn running(&self) -> Option<&Running> {
+        Some(&self.deployment.as_ref()?.project)
+    }
+
+    pub(super) fn container(&self, service: &str) -> Option<&RunningService> {
+        self.running()?.services.get(service)
+    }
+
+    /// Whether Docker runs the project without this service.
+    pub(super) fn lacks_container(&self, service: &str) -> bool {
+        self.running().is_some() && self.container(service).is_none()
+    }
+
+    /// Returns the folder where relative paths start.
     pub(super) fn folder(&self) -> &Path {
+        if let Some(running) = self.running() {
+            return &running.working_dir;
+        }
         self.file
             .parent()
             .filter(|folder| !folder.as_os_str().is_empty())

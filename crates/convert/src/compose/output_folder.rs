@@ -2,7 +2,7 @@
 //!
 //! A project's facts are comments at the end of its file, so they go away with the file.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
 
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
@@ -11,7 +11,9 @@ use super::existing::Existing;
 use super::exports::Exports;
 use super::facts::mounts::{FOLDER, normalize};
 use super::facts::{Fact, Index};
+use super::options::Options;
 use super::paths::identity;
+use crate::input::LocalFiles;
 use crate::outline;
 use crate::report::{Diagnostic, Location, Result};
 
@@ -30,6 +32,8 @@ pub(super) struct OutputFolder {
     pub(super) existing: Existing,
     /// The name of the project that each Compose file has become.
     pub(super) sources: HashMap<PathBuf, String>,
+    /// The names of the converted projects. Several may share a Compose file.
+    pub(super) projects: HashSet<String>,
     /// The text of each file that a later run may replace.
     pub(super) generated: HashMap<String, String>,
     /// The file that has each of the [`declarations`].
@@ -61,9 +65,10 @@ impl OutputFolder {
             for fact in text.lines().filter_map(|line| parse(line, out)) {
                 if fact.kind == SOURCE {
                     project = fact.value;
+                    output.projects.insert(project.clone());
                     output
                         .sources
-                        .insert(identity(&out.join(fact.key)), project.clone());
+                        .insert(identity(&LocalFiles, &out.join(fact.key)), project.clone());
                 } else {
                     output.facts.add(&project, &fact, true);
                 }
@@ -74,9 +79,13 @@ impl OutputFolder {
 }
 
 /// Returns the end of a project's file.
-pub(super) fn comments(project: &str, file: &Path, out: &Path, exports: &Exports) -> String {
-    let path =
-        pathdiff::diff_paths(identity(file), identity(out)).unwrap_or_else(|| file.to_owned());
+pub(super) fn comments(project: &str, options: &Options, exports: &Exports) -> String {
+    let out = options.out.as_deref().unwrap_or(Path::new("."));
+    let file = identity(options.files(), &options.file);
+    // The paths of a Docker host don't move with a clone of the output folder.
+    let path = pathdiff::diff_paths(&file, identity(&LocalFiles, out))
+        .filter(|_| options.running().is_none())
+        .unwrap_or(file);
     let line = |words: [&str; 3]| format!("{MARK}{}\n", words.map(encode).join(" ").trim_end());
     let mut text = HEADING.to_owned() + &line([SOURCE, &path.to_string_lossy(), project]);
     for fact in &exports.facts {

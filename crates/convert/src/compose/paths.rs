@@ -1,11 +1,13 @@
-//! Compares paths on the computer that runs the converter.
+//! Compares the paths of one machine.
 
 use std::path::{Component, Path, PathBuf};
 
+use crate::input::Files;
+
 /// Returns the same path for all ways to name a file.
-pub(super) fn identity(path: &Path) -> PathBuf {
+pub(super) fn identity(files: &dyn Files, path: &Path) -> PathBuf {
     let absolute = || normalize(&std::path::absolute(path).unwrap_or_else(|_| path.to_owned()));
-    path.canonicalize().unwrap_or_else(|_| absolute())
+    files.canonicalize(path).unwrap_or_else(|_| absolute())
 }
 
 /// Removes `.` and `folder/..`. Like Compose, it doesn't look at symbolic links.

@@ -58,7 +58,9 @@ pub(super) fn convert(apps: &mut [App<'_>], context: &mut Context<'_>) {
                 .child("service")
                 .set("ports", Expr::List(ports))
                 .origin(&list.location);
-            context.report.todo(&list.location, "Stop the old container first if it runs on a member. Only one app of the cluster can have a port, unless it has a `service.address`.");
+            if context.options.running().is_none() {
+                context.report.todo(&list.location, "Stop the old container first if it runs on a member. Only one app of the cluster can have a port, unless it has a `service.address`.");
+            }
         }
     }
 }

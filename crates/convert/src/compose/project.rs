@@ -2,6 +2,7 @@
 
 use super::app::App;
 use super::context::Context;
+use super::docker::RUNNING;
 use super::label::host_label;
 use super::options::Layout;
 use super::stack::{self, Stack};
@@ -31,6 +32,12 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
     let name = context.project.name.clone();
     if context.options.layout == Layout::Shared {
         context.variables.set_prefix(context.qualify(""));
+    }
+    if let Some(running) = context.options.running() {
+        context
+            .output
+            .exports
+            .publish(RUNNING, &running.name, &running.file.to_string_lossy());
     }
     routes::publish_entry_points(services, context);
     let selection = select::select(services, context)?;
@@ -146,8 +153,16 @@ fn name_apps<'a>(
 
 /// Returns a variable for the member, for an app that uses a folder, a device or an address of the Docker host.
 fn member(location: &Location, context: &mut Context<'_>) -> Expr {
-    let kind = VariableKind::Optional(stack::MEMBER.to_owned(), Expr::code("null"));
+    let kind = VariableKind::Optional(stack::MEMBER.to_owned(), default_member(context));
     context.variables.ask("member", kind, location)
+}
+
+fn default_member(context: &Context<'_>) -> Expr {
+    let member = context
+        .options
+        .host()
+        .and_then(|host| host.member.as_deref());
+    member.map_or_else(|| Expr::code("null"), Expr::from)
 }
 
 /// Returns the stack's resource, unless other projects share it.
@@ -169,6 +184,7 @@ fn convert_stack(
         name: context.stack_name().to_owned(),
         projects: vec![context.project.name.clone()],
         member_setting,
+        default_member: default_member(context),
         addresses: if is_open {
             None
         } else {

@@ -1,9 +1,11 @@
 //! Keeps data through upgrades: adds a volume for each VOLUME of an image, and a snapshot where that is cheap.
 
 use domain_spec::app::mount::is_within;
+use domain_spec::app::volume_name;
 
 use super::app::App;
 use super::context::Context;
+use super::converted::ConvertedVolume;
 use super::label::host_label;
 use crate::hcl::{Expr, Object};
 
@@ -16,6 +18,10 @@ pub(super) fn add_image_volumes(app: &mut App<'_>, context: &mut Context<'_>) {
     let known = &context.options.destination.images;
     let config = image.as_ref().and_then(|image| known.get(image));
     context.output.images.extend(image);
+    // The anonymous volumes of a container are known without its image.
+    if config.is_none() && context.options.running().is_some() {
+        return;
+    }
     let Some(config) = config else {
         return context.report.todo(&node.location, "Compose also keeps the data in each VOLUME of an image, but the converter has not read this one. The apply refuses each VOLUME without a volume. `tofu plan` prints the line to add.");
     };
@@ -40,6 +46,11 @@ pub(super) fn add_image_volumes(app: &mut App<'_>, context: &mut Context<'_>) {
             .origin(&node.location)
             .comment(&guess);
         context.report.guess(&node.location, guess);
+        app.volumes.push(ConvertedVolume {
+            target: path.clone(),
+            name: volume_name(&app.name, None, &name),
+            subpath: None,
+        });
         mounted.push(path);
     }
 }

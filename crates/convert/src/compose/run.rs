@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::cache::Cache;
 use super::context::Context;
+use super::converted::{ConvertedService, RequiredVariable};
 use super::exports::Exports;
 use super::facts::Index;
 use super::grouping::{Grouping, Project};
@@ -14,6 +15,7 @@ use super::options::{Layout, Options};
 use super::output_folder::{self, OutputFolder};
 use super::stack::Stack;
 use super::{load, project, storage};
+use crate::input::{self, LocalFiles};
 use crate::report::{Diagnostic, Location, Report};
 use crate::{Conversion, FileCopy, TfFile, hcl};
 
@@ -23,6 +25,23 @@ const MAX_PASSES: usize = 10;
 /// From this pass on, a project that fails stays out. Otherwise two projects could push each other out in turns.
 const FINAL_ERRORS: usize = 3;
 
+/// No project may have one of these files. OpenTofu merges `override.tf` into the other files.
+pub(super) const RESERVED_FILES: [&str; 3] = ["override.tf", "secrets.tf", "versions.tf"];
+
+/// The result for several projects.
+#[derive(Debug, Default)]
+pub struct Batch {
+    /// The files of the new projects without errors. Its report has what belongs to no single project.
+    pub conversion: Conversion,
+    /// The main file and the report of each new project. One with errors isn't converted.
+    pub projects: Vec<(PathBuf, Report)>,
+    /// The number of projects that the output folder has already.
+    pub unchanged: usize,
+    /// The services of the converted projects.
+    pub services: Vec<ConvertedService>,
+    pub required: Vec<RequiredVariable>,
+}
+
 /// One project after one pass.
 #[derive(Default)]
 struct Attempt {
@@ -30,6 +49,7 @@ struct Attempt {
     /// Its report may have errors.
     conversion: Conversion,
     exports: Exports,
+    services: Vec<ConvertedService>,
 }
 
 /// Returns the files of all projects without errors, and the report of each project.
@@ -37,7 +57,7 @@ pub(super) fn convert(
     projects: &[Options],
     output: &OutputFolder,
     cache: &mut Cache,
-) -> Result<(Conversion, Vec<Report>), Report> {
+) -> Result<Batch, Report> {
     let mut neighbours = Neighbours {
         all: output.facts.clone(),
         existing: output.existing.clone(),
@@ -70,13 +90,14 @@ pub(super) fn convert(
         {
             // A project with errors may not have got as far as its mounts.
             if let Some(options) = projects.first()
+                && options.running().is_none()
                 && attempts
                     .iter()
                     .any(|one| !one.conversion.report.has_errors())
             {
                 storage::check_flags(options, &neighbours)?;
             }
-            return Ok(collect(attempts, output));
+            return Ok(collect(attempts, projects, output));
         }
         neighbours.all = std::mem::take(&mut neighbours.before);
         neighbours.failed = failed;
@@ -114,6 +135,12 @@ fn convert_project(options: &Options, neighbours: &Neighbours, cache: &mut Cache
     let (document, _) = load::document(&mut context, cache);
     let blocks = document.map(|document| project::convert(&document, &mut context));
     let namespace = context.namespace().map(str::to_owned);
+    let file_name = context.file_name();
+    context
+        .output
+        .exports
+        .required
+        .extend(context.variables.required());
     let mut report = context.report;
     let blocks = blocks
         .and_then(|blocks| report.ok(blocks))
@@ -124,16 +151,14 @@ fn convert_project(options: &Options, neighbours: &Neighbours, cache: &mut Cache
         _ if report.has_errors() => Vec::new(),
         Some(name) => {
             let blocks = Vec::from_iter(variables.into_iter().chain(blocks));
-            let mut file = hcl::file(&format!("{name}.tf"), &blocks);
-            let out = options.out.as_deref().unwrap_or(Path::new("."));
-            file.text +=
-                &output_folder::comments(name, &options.file, out, &context.output.exports);
+            let mut file = hcl::file(&file_name, &blocks);
+            file.text += &output_folder::comments(name, options, &context.output.exports);
             vec![file]
         }
         None => {
             let mut files = vec![hcl::versions()];
             files.extend((!variables.is_empty()).then(|| hcl::file("variables.tf", &variables)));
-            files.push(hcl::file("main.tf", &blocks));
+            files.push(hcl::file(&file_name, &blocks));
             files
         }
     };
@@ -154,6 +179,7 @@ fn convert_project(options: &Options, neighbours: &Neighbours, cache: &mut Cache
             report,
         },
         exports: context.output.exports,
+        services: context.output.services,
     }
 }
 
@@ -174,8 +200,8 @@ fn claim_names(
             "The output folder has {name} already, and the converter changes no file. If this is another project, {RENAME}."
         ));
     }
-    // OpenTofu merges `override.tf` into the other files.
-    if matches!(name.as_str(), "override.tf" | "secrets.tf" | "versions.tf") {
+
+    if RESERVED_FILES.contains(&name.as_str()) {
         return report.error(
             &location,
             format!("The name {name} is reserved. To rename the project, {RENAME}."),
@@ -199,7 +225,7 @@ fn claim_names(
         let Some(path) = path.filter(|path| fs::symlink_metadata(path).is_ok()) else {
             return true;
         };
-        if !crate::input::read_bytes(&path).is_ok_and(|content| content == copy.content) {
+        if !input::read_bytes(&LocalFiles, &path).is_ok_and(|content| content == copy.content) {
             report.error(
                 &location,
                 format!(
@@ -215,17 +241,21 @@ fn claim_names(
     }
 }
 
-fn collect(attempts: Vec<Attempt>, output: &OutputFolder) -> (Conversion, Vec<Report>) {
+fn collect(attempts: Vec<Attempt>, projects: &[Options], output: &OutputFolder) -> Batch {
+    let (mut services, mut required) = (Vec::new(), Vec::new());
     let (mut all, mut reports, mut shared_files) =
         (Conversion::default(), Vec::new(), BTreeMap::new());
     let mut stacks = BTreeMap::<String, Vec<Stack>>::new();
     for Attempt {
         conversion,
         exports,
+        services: own,
         ..
     } in attempts
     {
         if !conversion.report.has_errors() {
+            services.extend(own);
+            required.extend(exports.required);
             all.files.extend(conversion.files);
             all.secrets.extend(conversion.secrets);
             all.images.extend(conversion.images);
@@ -262,5 +292,12 @@ fn collect(attempts: Vec<Attempt>, output: &OutputFolder) -> (Conversion, Vec<Re
             all.updates.push(file);
         }
     }
-    (all, reports)
+    let files = projects.iter().map(|options| options.file.clone());
+    Batch {
+        conversion: all,
+        projects: files.zip(reports).collect(),
+        unchanged: 0,
+        services,
+        required,
+    }
 }

@@ -17,6 +17,8 @@ const MAX_NAME_LENGTH: usize = 253;
 pub(super) enum Absence {
     Skipped,
     InactiveProfile,
+    /// Docker runs the project without it.
+    NoContainer,
 }
 
 pub(super) struct Selection<'a> {
@@ -86,7 +88,16 @@ pub(super) fn select<'a>(services: &'a Node, context: &mut Context<'_>) -> Resul
                 format!("`--skip` leaves out the service {name}."),
             );
             selection.absent.insert(name, Absence::Skipped);
-        } else if let Some(first) = profiles.first().filter(|_| !profiles.iter().any(is_active)) {
+        } else if options.lacks_container(name) {
+            context.report.ignore(
+                &node.location,
+                format!("The service {name} is left out, because it has no container."),
+            );
+            selection.absent.insert(name, Absence::NoContainer);
+        } else if let Some(first) = profiles
+            .first()
+            .filter(|_| options.running().is_none() && !profiles.iter().any(is_active))
+        {
             context.report.ignore(&node.location, format!("The service {name} is in no active profile. Add `--profile {first}` to convert it."));
             selection.absent.insert(name, Absence::InactiveProfile);
         } else {
@@ -105,7 +116,7 @@ pub(super) fn select<'a>(services: &'a Node, context: &mut Context<'_>) -> Resul
         );
     }
     if selection.services.is_empty() {
-        let advice = if declared.is_empty() {
+        let advice = if declared.is_empty() || options.running().is_some() {
             String::new()
         } else {
             format!(

@@ -152,7 +152,11 @@ fn image(app: &mut App<'_>, context: &mut Context<'_>) {
     let build = app.fields.take("build");
     let result = match (app.fields.take("image"), build) {
         (Some(node), _) => context.expr(node).map(|reference| {
-            app.body.set("image", Object::default().with("reference", reference)).origin(&node.location);
+            let is_pinned = context.options.running().is_some() && app.raw_image().contains('@');
+            let image = app.body.set("image", Object::default().with("reference", reference)).origin(&node.location);
+            if is_pinned {
+                image.comment("Docker ran this digest. For an upgrade, change it or remove it.");
+            }
             build.inspect(|build| context.report.todo(&build.location, "Incus builds nothing. Build the image and push it, unless its registry has it."));
         }),
         (None, Some(build)) => Err(app.refuse(&build.location, "has `build` and no `image`, and Incus builds nothing", "Push the image to a registry and name it in `image`")),

@@ -13,6 +13,8 @@ pub(super) struct Stack {
     pub(super) projects: Vec<String>,
     /// The first setting that only one member can satisfy.
     pub(super) member_setting: Option<Location>,
+    /// The default of the variable for the member.
+    pub(super) default_member: Expr,
     /// The variables that `isolated` needs. `None` if the stack can't be isolated.
     pub(super) addresses: Option<Vec<String>>,
     pub(super) volumes: Vec<String>,
@@ -84,7 +86,7 @@ impl Stack {
             let body = Object::default()
                 .with("type", Expr::code("string"))
                 .with("description", MEMBER)
-                .with("default", Expr::code("null"));
+                .with("default", self.default_member.clone());
             Block::new("variable", &[member], body)
         });
         let mut stack = self.into_block(member.map(|member| Expr::Code(format!("var.{member}"))));

@@ -49,7 +49,8 @@ pub(super) fn convert(
                 parse::mount(app, node, &declared, context).map(|mount| mounts.extend(mount))
             });
         }
-        let mounts = last_wins(mounts, |mount| mount.target.clone());
+        let mut mounts = last_wins(mounts, |mount| mount.target.clone());
+        parse::add_anonymous(app, &mut mounts, context);
         let mut mounts = Vec::from_iter(
             mounts
                 .into_iter()

@@ -17,6 +17,7 @@ mod parts;
 mod properties;
 mod protection;
 mod routes;
+mod running;
 mod secrets;
 mod secrets_file;
 mod settings;

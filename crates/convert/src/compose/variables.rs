@@ -54,6 +54,8 @@ pub(super) struct Variables {
     stored: Option<Arc<BTreeSet<String>>>,
     /// The paths of `.env` and of each `env_file`.
     env_files: BTreeSet<Arc<str>>,
+    /// The inputs whose value comes from a container. They count as those of an env file.
+    private: BTreeSet<String>,
 }
 
 impl Variables {
@@ -106,6 +108,10 @@ impl Variables {
         self.env_files.insert(Arc::clone(&file.file));
     }
 
+    pub(super) fn keep_private(&mut self, name: &str) {
+        self.private.insert(name.to_owned());
+    }
+
     /// Conceals the value of the variable `name` if an env file has it, unless it is plainly harmless.
     pub(super) fn conceal_private(&mut self, value: &Text, name: &str, origin: &Location) -> Text {
         let value = self.refresh(value);
@@ -114,7 +120,9 @@ impl Variables {
         };
         let is_private = |id: &VariableId| {
             let variable = &self.all[id.0];
-            self.env_files.contains(&variable.origin.file)
+            let is_of_container =
+                matches!(&variable.kind, VariableKind::Input(name) if self.private.contains(name));
+            (is_of_container || self.env_files.contains(&variable.origin.file))
                 && !is_harmless(
                     &variable.name,
                     variable.value.as_deref().unwrap_or_default(),
@@ -202,6 +210,27 @@ impl Variables {
 
     pub(super) fn secret_values(&self) -> impl Iterator<Item = &str> {
         self.by_secret.keys().map(String::as_str)
+    }
+
+    /// Splits `text` at its unset variables. Returns the texts around them, with the values of secrets, and their names in the input.
+    pub(super) fn reveal(&self, text: &Text) -> (Vec<String>, Vec<String>) {
+        let (mut texts, mut names, mut last) = (Vec::new(), Vec::new(), String::new());
+        for piece in text.pieces() {
+            let variable = match piece {
+                Piece::Variable(id) => &self.all[id.0],
+                Piece::Literal(literal) => {
+                    last.push_str(literal);
+                    continue;
+                }
+            };
+            if let (None, VariableKind::Input(name)) = (&variable.value, &variable.kind) {
+                texts.push(std::mem::take(&mut last));
+                names.push(name.clone());
+            }
+            last.extend(variable.value.as_deref());
+        }
+        texts.push(last);
+        (texts, names)
     }
 
     /// Returns `text` for a message, with `${name}` in the place of each variable.

@@ -4,6 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use crate::input::LocalFiles;
 use crate::report::{Location, Report};
 use crate::yaml::{self, Node};
 
@@ -91,7 +92,7 @@ fn report_subfolder(path: &Path, report: &mut Report) {
 }
 
 fn read_file(path: &Path, documents: &mut Documents, report: &mut Report) {
-    let nodes = match yaml::read(path) {
+    let nodes = match yaml::read(&LocalFiles, path) {
         Err(_) if is_hidden(path) => Vec::new(),
         result => match report.ok(result) {
             Some(nodes) => nodes,

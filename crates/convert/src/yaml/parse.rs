@@ -7,15 +7,15 @@ use std::rc::Rc;
 use serde_saphyr::granit_parser::{Event, Parser, ScalarStyle, StrInput, Tag};
 
 use super::{Entry, Node, Value, spaces};
-use crate::input::{self, MAX_BYTES};
+use crate::input::{self, Files, MAX_BYTES};
 use crate::report::{Diagnostic, Location};
 
 /// The limit for the nesting of lists and mappings, also through aliases. It keeps recursive readers within the stack.
 const MAX_DEPTH: usize = 64;
 
 /// Reads the documents of a file.
-pub(crate) fn read(path: &Path) -> Result<Vec<Node>, Diagnostic> {
-    parse(&input::read_text(path)?, &Location::of_file(path))
+pub(crate) fn read(files: &dyn Files, path: &Path) -> Result<Vec<Node>, Diagnostic> {
+    parse(&input::read_text(files, path)?, &Location::of_file(path))
 }
 
 /// Parses the documents of a text, and leaves out the empty ones.

@@ -11,6 +11,7 @@ use crate::compose::naming;
 use crate::compose::neighbours::Neighbours;
 use crate::compose::options::Options;
 use crate::compose::paths::identity;
+use crate::input::LocalFiles;
 use crate::report::{Location, Report};
 
 /// The folders whose `compose.yaml` exists only to be extended.
@@ -27,6 +28,8 @@ pub(in crate::compose) struct Survey {
     pub(super) options: Options,
     pub(in crate::compose) identity: PathBuf,
     pub(in crate::compose) has_chosen_name: bool,
+    /// The name under which the output folder has the project.
+    pub(in crate::compose) earlier: Option<String>,
     /// It is empty if the file can't be read.
     pub(super) name: String,
     /// `None` if the project can't be loaded.
@@ -39,8 +42,9 @@ pub(in crate::compose) struct Survey {
 impl Survey {
     pub(in crate::compose) fn of(options: Options, cache: &mut Cache) -> Self {
         let mut survey = Self {
-            identity: identity(&options.file),
+            identity: identity(options.files(), &options.file),
             options: options.clone(),
+            earlier: None,
             name: String::new(),
             services: None,
             profiles: HashSet::new(),
@@ -84,6 +88,20 @@ impl Survey {
         survey
     }
 
+    /// Whether `--skip` leaves out all services.
+    pub(super) fn is_skipped(&self) -> bool {
+        let options = &self.options;
+        let is_left_out =
+            |service: &String| options.skip.contains(service) || options.lacks_container(service);
+        !options.skip.is_empty()
+            && match (&self.services, options.running()) {
+                (Some(all), _) => all.iter().all(is_left_out),
+                (None, running) => {
+                    running.is_some_and(|running| running.services.keys().all(is_left_out))
+                }
+            }
+    }
+
     pub(super) fn rename(&mut self, name: String) {
         self.options.name = Some(name.clone());
         self.name = name;
@@ -97,7 +115,7 @@ impl Survey {
     ) {
         let References { included, extended } = &self.references;
         for path in discover::nested(&self.options.file) {
-            let file = identity(&path);
+            let file = identity(&LocalFiles, &path);
             if !(is_used(&file) || included.contains(&file) || extended.contains(&file)) {
                 report.warn(&Location::of_file(&path), "The file is left out, because it is inside another project. To convert it, name its folder too.");
             }
@@ -151,7 +169,10 @@ pub(super) fn keep_projects(surveys: &mut Vec<Survey>, variants: &[PathBuf], rep
             .iter()
             .any(|files| files.contains(file))
     };
-    for file in variants.iter().filter(|file| !is_used(&identity(file))) {
+    for file in variants
+        .iter()
+        .filter(|file| !is_used(&identity(&LocalFiles, file)))
+    {
         report.warn(&Location::of_file(file), "The file is left out, as by `docker compose up`. If it is a project, convert it alone with `--name NAME`.");
     }
     let mut folders = HashSet::new();

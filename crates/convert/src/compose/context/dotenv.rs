@@ -30,7 +30,7 @@ pub(in crate::compose) fn read(
     context: &mut Context<'_>,
 ) -> Result<Vec<Pair>> {
     parse(
-        &input::read_text(path)?,
+        &input::read_text(context.options.files(), path)?,
         &Location::of_file(path),
         format,
         context,

@@ -33,7 +33,7 @@ impl Context<'_> {
         let scope = self.scopes.len();
         self.scopes.push((Some(parent), Scope::new()));
         for path in files {
-            self.define(scope, path, &input::read_text(path)?)?;
+            self.define(scope, path, &input::read_text(self.options.files(), path)?)?;
         }
         if files.is_empty() {
             self.define_defaults(scope, folder)?;
@@ -44,10 +44,14 @@ impl Context<'_> {
     /// Adds the values of the folder's `.env` to a scope, if it has one.
     pub(super) fn define_defaults(&mut self, scope: usize, folder: &Path) -> Result<()> {
         let path = folder.join(".env");
-        if !path.is_file() {
+        if !input::is_file(self.options.files(), &path) {
             return Ok(());
         }
-        self.define(scope, &path, &input::read_text(&path)?)
+        self.define(
+            scope,
+            &path,
+            &input::read_text(self.options.files(), &path)?,
+        )
     }
 
     /// Adds the values of a file to a scope.
@@ -97,7 +101,11 @@ impl Context<'_> {
         location: &Location,
     ) -> Result<Option<Definition>> {
         // People start Compose in the folder of the project, and the converter elsewhere.
-        let folder = (name == "PWD").then(|| identity(self.options.folder()).display().to_string());
+        let folder = (name == "PWD").then(|| {
+            identity(self.options.files(), self.options.folder())
+                .display()
+                .to_string()
+        });
         let of_project = self
             .project
             .name_variable
@@ -190,7 +198,7 @@ impl Context<'_> {
                 ("+", Some(_)) => self.expand(operand, local, location, depth + 1)?,
                 ("+", None) => Text::default(),
                 (_, Some((value, origin))) => self.variable(name, &value, &origin),
-                ("-", None) => {
+                ("-", None) if !self.ignores_defaults => {
                     let default = self.expand(operand, local, location, depth + 1)?;
                     self.variable(name, &default, location)
                 }

@@ -18,14 +18,13 @@ impl Loader<'_, '_> {
         let mut extended = Vec::new();
         for (name, service) in services.entries()? {
             let mut whole = self.extend_service(service, services, origin.clone());
-            if self.context.options.skip.iter().any(|one| **one == **name) {
+            let options = self.context.options;
+            if options.skip.iter().any(|one| **one == **name) || options.lacks_container(name) {
                 whole = whole.or_else(|_| Ok(service.clone()));
             }
             extended.extend(self.recover(whole)?.map(|whole| (name.clone(), whole)));
         }
-        let mut entries = document.without("services").entries()?.to_vec();
-        entries.push(("services".into(), services.with_entries(extended)));
-        Ok(document.with_entries(entries))
+        document.with("services", services.with_entries(extended))
     }
 
     fn extend_service(
@@ -40,7 +39,7 @@ impl Loader<'_, '_> {
             let (name, path) = self.target(extends, &origin)?;
             if let Some(path) = path {
                 let on_disk = self.on_disk(&path);
-                file = Some(identity(&on_disk));
+                file = Some(identity(self.context.options.files(), &on_disk));
                 self.references.extended.extend(file.clone());
                 let documents = self.read_for(&on_disk, extends)?;
                 let services = documents.iter().find_map(|one| one.get("services"));

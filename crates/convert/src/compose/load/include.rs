@@ -66,7 +66,11 @@ impl Loader<'_, '_> {
     fn follow(&mut self, entry: &Node, origin: &Origin) -> Result<Node> {
         let include = self.read_entry(entry, origin)?;
         let files = Vec::from_iter(include.files.iter().map(|file| self.on_disk(file)));
-        let identities = Vec::from_iter(files.iter().map(|file| identity(file)));
+        let identities = Vec::from_iter(
+            files
+                .iter()
+                .map(|file| identity(self.context.options.files(), file)),
+        );
         self.references.included.extend(identities.iter().cloned());
         if identities.iter().any(|file| self.open.contains(file)) {
             return Err(entry.error("The files include each other in a circle. Remove this entry."));

@@ -133,10 +133,12 @@ fn settings(link: &Link<'_>, context: &mut Context<'_>) -> Result<Object> {
             let (address, gateway) = ipv4(node, segment, context)?;
             lan.set("address", address).origin(&node.location);
             lan.set("gateway", gateway).origin(&node.location);
-            context.report.todo(
-                &node.location,
-                "Stop the old container before the apply, because the app takes its address.",
-            );
+            if context.options.running().is_none() {
+                context.report.todo(
+                    &node.location,
+                    "Stop the old container before the apply, because the app takes its address.",
+                );
+            }
         } else {
             context.report.warn(link.location, "The app gets its LAN address from your router, and not from Docker's range. Reserve one there for its `lan_mac`.");
         }

@@ -1,6 +1,7 @@
 //! Writes the files that all projects with routes share: the module `proxy`, and the locals that merge its inputs.
 
 use crate::compose::context::Context;
+use crate::compose::converted::RequiredVariable;
 use crate::compose::existing::{Existing, Proxy};
 use crate::compose::options::Layout;
 use crate::compose::ports;
@@ -65,11 +66,25 @@ pub(super) fn serve(local: &str, location: &Location, context: &mut Context<'_>)
     if !is_connected(context) {
         context.report.todo(location, "Give the module `proxy` the inputs `sites = local.converted_sites`, `access = local.converted_access` and `private_networks = local.converted_networks`. Use `merge` and `concat` to keep your own.");
     } else if existing.proxy == Proxy::Missing {
-        match ports::web_server(context) {
-            Some(app) => context.report.add_urgent(Severity::Todo, location, format!("Set the variable `proxy_address` to a free IPv4 address of your LAN, because {app} has port 80 or 443 of the member.")),
+        let host = context.options.host();
+        let stays = host
+            .filter(|host| host.keeps_web_ports)
+            .map(|_| "a container of Docker");
+        let rival = ports::web_server(context).or(stays);
+        match rival {
+            Some(rival) => context.report.add_urgent(Severity::Todo, location, format!("Set the variable `proxy_address` to a free IPv4 address of your LAN, because {rival} has port 80 or 443 of the member.")),
             None => context.report.todo(location, format!("Check the variable `proxy_address`. {ADDRESS}")),
         }
-        context.output.exports.file(MODULE_FILE, module(existing));
+        // A move must not find out about the ports after it has stopped the containers.
+        let required = rival.filter(|_| host.is_some() && !existing.has_proxy_variable).map(|rival| RequiredVariable {
+            name: "proxy_address".to_owned(),
+            description: format!("The proxy needs a free IPv4 address of your LAN, because {rival} has port 80 or 443 of the member."),
+        });
+        context
+            .output
+            .exports
+            .file(MODULE_FILE, module(existing, required.as_ref()));
+        context.output.exports.required.extend(required);
     }
 }
 
@@ -101,11 +116,14 @@ fn inputs<'a>(locals: impl Iterator<Item = &'a str>) -> Block {
     block
 }
 
-fn module(existing: &Existing) -> Vec<Block> {
-    let variable = Object::default()
-        .with("type", Expr::code("string"))
-        .with("description", ADDRESS)
-        .with("default", Expr::code("null"));
+fn module(existing: &Existing, required: Option<&RequiredVariable>) -> Vec<Block> {
+    let variable = Object::default().with("type", Expr::code("string"));
+    let variable = match required {
+        Some(required) => variable.with("description", required.description.as_str()),
+        None => variable
+            .with("description", ADDRESS)
+            .with("default", Expr::code("null")),
+    };
     let mut inputs = Object::default()
         .with("source", "./modules/proxy")
         .with("address", Expr::code("var.proxy_address"))

@@ -101,7 +101,11 @@ pub(super) fn settle(
         }
         if kind == MountKind::Media {
             let [folder, root] = [&key, &volume.root].map(|key| key.trim_start_matches(FOLDER));
-            context.report.add_urgent(Severity::Warning, &mount.location, format!("{folder} seems to hold media, but it is a part of {root}, which a volume replaces. The app sees no files there until you copy them. To leave them on the member, convert with `--mount '{root}'`."));
+            let effect = context.options.running().map_or(
+                "The app sees no files there until you copy them.",
+                |_| "The storage pool needs room for them.",
+            );
+            context.report.add_urgent(Severity::Warning, &mount.location, format!("{folder} seems to hold media, but it is a part of {root}, which a volume replaces. {effect} To leave them on the member, convert with `--mount '{root}'`."));
         }
         mount.shared = Some(volume.clone());
     }

@@ -175,10 +175,18 @@ fn of_host(source: &Text, mount: &Mount) -> Option<Purpose> {
 
 fn of_user(source: &Text, mount: &Mount, context: &Context<'_>) -> Purpose {
     let (path, target) = (clean_path(source), mount.target.as_str());
-    let local = local_path(source, context).filter(|local| local.exists());
-    let is_file = local.as_ref().map_or_else(
+    let files = context.options.files();
+    let (local, metadata) = local_path(source, context)
+        .and_then(|local| {
+            files
+                .metadata(&local)
+                .ok()
+                .map(|metadata| (local, metadata))
+        })
+        .unzip();
+    let is_file = metadata.map_or_else(
         || looks_like_file(path.as_str()) || looks_like_file(target),
-        |local| !local.is_dir(),
+        |metadata| !metadata.is_folder,
     );
     if is_file {
         return if is_data_file(target) && !mount.is_read_only {
@@ -187,17 +195,18 @@ fn of_user(source: &Text, mount: &Mount, context: &Context<'_>) -> Purpose {
             Purpose::File(source.clone())
         };
     }
-    let content = match Content::of(source, local.as_deref(), mount) {
+    let content = match Content::of(source, local.as_deref(), mount, files) {
         Content::Config(files) if mount.is_read_only || is_only_for_config(target, &files) => {
             return Purpose::ConfigFolder(files);
         }
         content => content,
     };
-    let stays = flags::stays_on_member(source, context)
-        .unwrap_or_else(|| is_media(source, mount, context) || mount.is_read_only);
-    if is_absolute(source) && stays {
+    let stays = flags::stays_on_member(source, context).unwrap_or_else(|| {
+        is_absolute(source) && (is_media(source, mount, context) || mount.is_read_only)
+    });
+    if let Some(source) = on_member(source, context).filter(|_| stays) {
         return Purpose::HostFolder {
-            source: path,
+            source,
             is_system: false,
         };
     }
@@ -214,6 +223,34 @@ fn of_user(source: &Text, mount: &Mount, context: &Context<'_>) -> Purpose {
 /// Whether a path means the same on the member. One that begins with an unset variable is taken to.
 pub(super) fn is_absolute(source: &Text) -> bool {
     !source.as_str().starts_with(['.', '~'])
+}
+
+/// Returns the path on the member. A relative one is known only for a project that Docker runs.
+pub(super) fn on_member(source: &Text, context: &Context<'_>) -> Option<Text> {
+    if is_absolute(source) {
+        return Some(clean_path(source));
+    }
+    let is_known = context.options.running().is_some() && source.known().is_some();
+    let place = place(source, context);
+    (is_known && place.starts_with('/')).then(|| place.as_str().into())
+}
+
+/// Whether each Linux has this path, so that it ties no data to the Docker host.
+pub(super) fn is_on_every_linux(path: &str) -> bool {
+    ["/", "/dev/shm"]
+        .iter()
+        .chain(&SYSTEM_FOLDERS)
+        .chain(&SYSTEM_FILES)
+        .any(|known| *known == path)
+        || [
+            "/proc",
+            "/sys",
+            "/lib/modules",
+            "/usr/lib/modules",
+            "/run/udev",
+        ]
+        .iter()
+        .any(|folder| Path::new(path).starts_with(folder))
 }
 
 pub(super) fn is_media(source: &Text, mount: &Mount, context: &Context<'_>) -> bool {

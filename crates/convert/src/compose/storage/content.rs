@@ -1,6 +1,5 @@
 //! Looks into a mounted folder, and tells config files from data.
 
-use std::fs::{self, Metadata};
 use std::path::Path;
 
 use domain_spec::app::file::{MAX_FILE_BYTES, MAX_FILES};
@@ -9,6 +8,7 @@ use super::last_name;
 use super::parse::Mount;
 use crate::compose::files::can_convert;
 use crate::compose::text::Text;
+use crate::input::{Files, Metadata};
 
 const CONFIG_EXTENSIONS: [&str; 24] = [
     "cfg",
@@ -78,8 +78,8 @@ pub(super) struct ConfigFile {
 }
 
 impl Content {
-    /// `local` is the folder on this machine, if it exists.
-    pub(super) fn of(source: &Text, local: Option<&Path>, mount: &Mount) -> Self {
+    /// `local` is the folder on the machine of `host`, if it exists.
+    pub(super) fn of(source: &Text, local: Option<&Path>, mount: &Mount, host: &dyn Files) -> Self {
         let names = [source.as_str().trim_end_matches('/'), &mount.target].map(last_name);
         let is_named = |words| names.iter().any(|name| has_word(name, words));
         let Some(local) = local else {
@@ -95,9 +95,9 @@ impl Content {
                 || path
                     .rsplit_once('/')
                     .is_some_and(|(folder, _)| has_word(folder, &DATA_WORDS));
-            mount.is_read_only || fits && !is_data && can_convert(&local.join(path))
+            mount.is_read_only || fits && !is_data && can_convert(host, &local.join(path))
         };
-        match list(local) {
+        match list(host, local) {
             Some(files) if files.is_empty() => Self::Unknown,
             Some(files)
                 if source.as_str().starts_with('.')
@@ -117,16 +117,9 @@ impl Content {
 
 impl ConfigFile {
     /// Returns the owner that the file has under Docker, unless that is root.
-    #[cfg(unix)]
     pub(super) fn owner(&self) -> Option<String> {
-        use std::os::unix::fs::MetadataExt as _;
-        let (user, group) = (self.metadata.uid(), self.metadata.gid());
-        (user != 0).then(|| format!("{user}:{group}"))
-    }
-
-    #[cfg(not(unix))]
-    pub(super) fn owner(&self) -> Option<String> {
-        None
+        let Metadata { uid, gid, .. } = self.metadata;
+        (uid != 0).then(|| format!("{uid}:{gid}"))
     }
 }
 
@@ -162,24 +155,25 @@ fn has_extension(path: &str, extensions: &[&str]) -> bool {
 }
 
 /// Lists the files of a folder and its subfolders, unless it has more than an app can have.
-fn list(root: &Path) -> Option<Vec<(String, Metadata)>> {
+fn list(host: &dyn Files, root: &Path) -> Option<Vec<(String, Metadata)>> {
     let (mut files, mut folders) = (Vec::new(), vec![String::new()]);
     let (mut entries, mut bytes) = (0, 0);
     while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(root.join(&folder)).ok()? {
-            let entry = entry.ok()?;
-            let (path, metadata) = (
-                format!("{folder}{}", entry.file_name().to_str()?),
-                fs::metadata(entry.path()).ok()?,
-            );
-            entries += 1;
-            if metadata.is_dir() {
+        let names = host.list(&root.join(&folder)).ok()?;
+        entries += names.len();
+        if entries > MAX_FILES {
+            return None;
+        }
+        for name in names {
+            let path = format!("{folder}{}", name.to_str()?);
+            let metadata = host.metadata(&root.join(&path)).ok()?;
+            if metadata.is_folder {
                 folders.push(format!("{path}/"));
             } else if !path.ends_with(".gitkeep") && !path.ends_with(".gitignore") {
-                bytes += metadata.len();
-                files.push(metadata.is_file().then_some((path, metadata))?);
+                bytes += metadata.size;
+                files.push(metadata.is_file.then_some((path, metadata))?);
             }
-            if entries > MAX_FILES || bytes > MAX_FILE_BYTES as u64 {
+            if bytes > MAX_FILE_BYTES as u64 {
                 return None;
             }
         }

@@ -2,7 +2,7 @@
 
 use domain_spec::app::mount::is_within;
 
-use super::classify::is_absolute;
+use super::classify::on_member;
 use super::places::place;
 use crate::compose::context::Context;
 use crate::compose::facts::mounts::{KEPT, REPLACED};
@@ -14,9 +14,9 @@ use crate::report::{Location, Report};
 /// Returns `None` if no flag covers the folder. The innermost flag wins.
 pub(super) fn stays_on_member(source: &Text, context: &Context<'_>) -> Option<bool> {
     let [mount, volume] = [&context.options.mounts, &context.options.volumes].map(|folders| {
-        let covering = folders
-            .iter()
-            .filter(|folder| is_absolute(source) && is_within(&place(source, context), folder));
+        let covering = folders.iter().filter(|folder| {
+            on_member(source, context).is_some() && is_within(&place(source, context), folder)
+        });
         covering
             .map(|folder| folder.trim_end_matches('/').len())
             .max()

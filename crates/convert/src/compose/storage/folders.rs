@@ -33,7 +33,7 @@ pub(super) fn trim(mounts: &mut [(Purpose, Mount)]) {
                         == Some(Path::new(&mount.target))
                 });
                 count += files.len();
-                bytes += files.iter().map(|file| file.metadata.len()).sum::<u64>();
+                bytes += files.iter().map(|file| file.metadata.size).sum::<u64>();
             }
             Purpose::File(_) => count += 1,
             _ => {}
@@ -59,8 +59,10 @@ pub(super) fn set_large_files_aside(mounts: &mut [(Purpose, Mount)], context: &C
         match purpose {
             Purpose::File(source) => {
                 let path = files::local_path(source, context);
-                if let Some(metadata) = path.and_then(|path| path.metadata().ok()) {
-                    singles.push((metadata.len(), source.clone(), purpose));
+                if let Some(metadata) =
+                    path.and_then(|path| context.options.files().metadata(&path).ok())
+                {
+                    singles.push((metadata.size, source.clone(), purpose));
                 }
             }
             Purpose::ConfigFolder(files)
@@ -68,7 +70,7 @@ pub(super) fn set_large_files_aside(mounts: &mut [(Purpose, Mount)], context: &C
                 content: Content::Config(files),
                 ..
             } => {
-                bytes += files.iter().map(|file| file.metadata.len()).sum::<u64>();
+                bytes += files.iter().map(|file| file.metadata.size).sum::<u64>();
             }
             _ => {}
         }

@@ -177,8 +177,9 @@ pub(super) fn of_volume(service: &str, mount: &Mount, context: &mut Context<'_>)
             format!("The service {service} ({name}) no longer shares files with {other} {CURE}")
         }
         None if volume.is_external && mount.shared.as_ref().is_none_or(|shared| !shared.exists) => {
+            let empty = context.options.running().map_or(", empty", |_| "");
             format!(
-                "The external volume {name} becomes a new, empty volume. If it is on a NAS, or other programs use it, replace it with an entry of `mounts`."
+                "The external volume {name} becomes a new{empty} volume. If it is on a NAS, or other programs use it, replace it with an entry of `mounts`."
             )
         }
         None => return,

@@ -1,6 +1,6 @@
 //! Mounts the files and folders that stay on the member.
 
-use super::classify::is_absolute;
+use super::classify::{is_on_every_linux, on_member};
 use super::last_name;
 use super::parse::Mount;
 use crate::compose::app::App;
@@ -42,7 +42,7 @@ pub(super) fn folder(
         .set(&name, folder)
         .comment(guess)
         .origin(location);
-    app.bind_to_member(location);
+    bind(app, source, mount);
     context.report.guess(location, guess);
     Ok(())
 }
@@ -55,7 +55,7 @@ pub(super) fn system_file(
     context: &mut Context<'_>,
 ) -> Result<()> {
     let device = disk(context.public(source, &mount.location)?, mount);
-    attach(app, device, mount);
+    attach(app, device, source, mount);
     context.report.guess(&mount.location, FILE_NOTE);
     Ok(())
 }
@@ -69,8 +69,8 @@ pub(super) fn user_file(
     context: &mut Context<'_>,
 ) -> Result<()> {
     let (shown, location) = (context.variables.describe_unknown(source), &mount.location);
-    let path = if is_absolute(source) {
-        context.public(&clean_path(source), location)?
+    let path = if let Some(path) = on_member(source, context) {
+        context.public(&path, location)?
     } else {
         let name = format!("{} path", shown.trim_start_matches(['.', '/']));
         let description = format!("It is the absolute path of {shown} on the member.");
@@ -78,10 +78,14 @@ pub(super) fn user_file(
             .variables
             .ask(&name, VariableKind::Required(description), location)
     };
-    attach(app, disk(path, mount).with("shift", "true"), mount);
+    attach(app, disk(path, mount).with("shift", "true"), source, mount);
+    let step = context
+        .options
+        .running()
+        .map_or(", so copy it there", |_| "");
     context.report.warn(
         location,
-        format!("The app mounts {shown} from the member, so copy it there. It {why}."),
+        format!("The app mounts {shown} from the member{step}. It {why}."),
     );
     Ok(())
 }
@@ -96,8 +100,15 @@ fn disk(source: Expr, mount: &Mount) -> Object {
         .with("readonly", mount.is_read_only.to_string())
 }
 
-fn attach(app: &mut App<'_>, device: Object, mount: &Mount) {
+fn attach(app: &mut App<'_>, device: Object, source: &Text, mount: &Mount) {
     app.device(last_name(&mount.target), device)
         .comment(FILE_NOTE);
+    bind(app, source, mount);
+}
+
+fn bind(app: &mut App<'_>, source: &Text, mount: &Mount) {
     app.bind_to_member(&mount.location);
+    if !is_on_every_linux(source.as_str()) {
+        app.member_paths.push(mount.target.clone());
+    }
 }

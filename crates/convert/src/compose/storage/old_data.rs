@@ -15,6 +15,10 @@ pub(super) fn report(
     mount: &Mount,
     context: &mut Context<'_>,
 ) {
+    // The caller copies the data of containers.
+    if context.options.running().is_some() {
+        return;
+    }
     // An earlier run has reported the volume, or another project does, or the mount of the outer folder.
     let is_reported = mount.shared.as_ref().is_some_and(|shared| {
         shared.exists
@@ -47,6 +51,9 @@ pub(super) fn report(
 
 /// Says how the apps wait for their data.
 pub(in crate::compose) fn report_first_start(apps: &[App<'_>], context: &mut Context<'_>) {
+    if context.options.running().is_some() {
+        return;
+    }
     let is_new = context
         .joint_stack()
         .is_none_or(|joint| !context.neighbours.existing.stacks.contains_key(&joint.name));

@@ -189,6 +189,25 @@ pub(super) fn mount(
     }))
 }
 
+/// Adds the anonymous volumes of the service's container that the file doesn't list.
+pub(super) fn add_anonymous(app: &App<'_>, mounts: &mut Vec<Mount>, context: &Context<'_>) {
+    let container = context.options.container(app.service);
+    for path in container.iter().flat_map(|one| &one.anonymous_volumes) {
+        let target = clean_path(&path.as_str().into()).as_str().to_owned();
+        if mounts.iter().all(|mount| mount.target != target) {
+            mounts.push(Mount {
+                source: Source::Anonymous(app.label.clone()),
+                target,
+                is_read_only: false,
+                location: app.node.location.clone(),
+                volume: None,
+                subpath: None,
+                shared: None,
+            });
+        }
+    }
+}
+
 /// Applies `volume.subpath`. Only a volume keeps it apart from its source.
 fn below(
     source: Source,

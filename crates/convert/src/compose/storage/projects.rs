@@ -9,7 +9,8 @@ pub(super) fn publish(one: &Use<'_>, context: &mut Context<'_>) {
     if one.purpose.is_copy() && one.source.as_str().starts_with("./") {
         return;
     }
-    if one.source.as_str().starts_with('.') {
+    // The paths of a Docker host don't move with a clone of the output folder.
+    if one.source.as_str().starts_with('.') && context.options.running().is_none() {
         context
             .output
             .exports

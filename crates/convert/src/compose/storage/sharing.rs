@@ -2,12 +2,12 @@
 
 use std::collections::HashMap;
 
-use super::classify::{Purpose, is_absolute, is_media};
+use super::classify::{Purpose, is_absolute, is_media, on_member};
 use super::content::Content;
 use super::places::{Group, Use};
 use crate::compose::context::Context;
 use crate::compose::facts::mounts::{FOLDER, KEPT, REPLACED, overlapping};
-use crate::compose::settings::clean_path;
+
 use crate::report::Severity;
 
 pub(super) fn keep(group: &mut Group<'_>, context: &mut Context<'_>) {
@@ -50,15 +50,20 @@ fn within_project(group: &Group<'_>, context: &Context<'_>) -> Option<String> {
     is_shared.then(|| format!("Several mounts share the files in {}.", group.root))
 }
 
-/// Leaves a relative path alone, because only the user knows where that folder is on the member.
+/// Leaves a relative path alone, unless the Docker host is a member. Only the user knows where else that folder is.
 fn keep_on_member(one: &mut Use<'_>, reason: &str, context: &mut Context<'_>) {
+    let is_member = context
+        .options
+        .host()
+        .is_some_and(|host| host.member.is_some());
     if one.purpose.is_folder()
         && one.mount.shared.is_none()
-        && is_absolute(one.source)
+        && (is_member || is_absolute(one.source))
         && !context.variables.has_secret(one.source)
+        && let Some(source) = on_member(one.source, context)
     {
         *one.purpose = Purpose::HostFolder {
-            source: clean_path(one.source),
+            source,
             is_system: false,
         };
         let obstacle = context

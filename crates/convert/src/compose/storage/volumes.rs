@@ -10,6 +10,7 @@ use super::content::Content;
 use super::parse::{Mount, Source};
 use crate::compose::app::App;
 use crate::compose::context::Context;
+use crate::compose::converted::ConvertedVolume;
 use crate::compose::facts::mounts::FOLDER;
 use crate::compose::grouping::{STACK_VOLUME, SharedVolume};
 use crate::compose::label::host_label;
@@ -128,6 +129,11 @@ impl Volumes {
             attribute.comment(&guess);
             context.report.guess(&mount.location, guess);
         }
+        app.volumes.push(ConvertedVolume {
+            target: mount.target.clone(),
+            name: in_incus.clone(),
+            subpath: mount.subpath.clone(),
+        });
         in_incus
     }
 }

@@ -1,10 +1,28 @@
 //! Declares the variables, and tells the user which ones to set.
 
 use super::{Variable, VariableKind, Variables};
+use crate::compose::converted::RequiredVariable;
 use crate::hcl::{Block, Expr, Object};
 use crate::report::{Report, Severity};
 
 impl Variables {
+    pub(in crate::compose) fn required(&self) -> Vec<RequiredVariable> {
+        let required = |one: &Variable| {
+            let description = match (&one.kind, &one.value) {
+                (VariableKind::Required(description), _) => description.clone(),
+                (VariableKind::Input(input), None) => {
+                    format!("It is the value of {input} in {}.", one.origin)
+                }
+                _ => return None,
+            };
+            Some(RequiredVariable {
+                name: one.name.clone(),
+                description,
+            })
+        };
+        let used = self.all.iter().filter(|one| one.is_used && !one.is_secret);
+        used.filter_map(required).collect()
+    }
     /// Declares the variables that the result uses, and reports those that the user must set.
     pub(in crate::compose) fn into_blocks(mut self, report: &mut Report) -> Vec<Block> {
         let mut blocks = Vec::new();

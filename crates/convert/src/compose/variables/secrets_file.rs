@@ -41,14 +41,17 @@ impl Variables {
             .collect()
     }
 
-    /// Makes the `content` of a file a secret, and returns it with its name. `None` without a secrets file.
+    pub(in crate::compose) fn has_secrets_file(&self) -> bool {
+        self.stored.is_some()
+    }
+
+    /// Makes the `content` of a file a secret, and returns it with its name.
     pub(in crate::compose) fn store_file(
         &mut self,
         name: &str,
         content: &str,
         origin: &Location,
-    ) -> Option<(Expr, String)> {
-        self.stored.as_ref()?;
+    ) -> (Expr, String) {
         // Services that mount the same file must get its changes together.
         let key = (format!("/{name}"), Some(content.to_owned()));
         let known = self.by_input.get(&key).copied();
@@ -62,7 +65,7 @@ impl Variables {
         });
         self.by_input.insert(key, id);
         self.all[id.0].is_secret = true;
-        Some((self.reference(id), self.name(id).to_owned()))
+        (self.reference(id), self.name(id).to_owned())
     }
 
     /// A secret that has no value yet stays a variable, so that the configuration is valid.

@@ -26,9 +26,9 @@ pub(crate) struct Power {
     /// The names of the apps, which follow one at a time, each after its `needs`. `stop` begins with the last
     #[arg(value_name = "APP", required_unless_present = "stack")]
     apps: Vec<String>,
-    /// All apps of this stack, in the order of their `needs`
+    /// All apps of this stack, in the order of their `needs`; repeatable
     #[arg(long, value_name = "NAME", conflicts_with = "apps")]
-    stack: Option<String>,
+    stack: Vec<String>,
     #[command(flatten)]
     connection: Connection,
 }
@@ -54,7 +54,8 @@ pub(crate) struct Restart {
 impl Power {
     fn units(&self) -> Vec<Unit> {
         let apps = self.apps.iter().cloned().map(Unit::App);
-        apps.chain(self.stack.clone().map(Unit::Stack)).collect()
+        apps.chain(self.stack.iter().cloned().map(Unit::Stack))
+            .collect()
     }
 }
 
@@ -111,15 +112,20 @@ fn resolve(
 async fn run(args: Power, action: Action, waits: bool) -> Result<String> {
     let (units, cluster) = (args.units(), args.connection.cluster()?);
     let snapshot = snapshot::read_basic(&cluster).await?;
+    let awaits_apply = |unit: &Unit| {
+        unit.apps(&snapshot.fleet).is_empty() && snapshot.fleet.first_stops.contains_key(unit)
+    };
     match (action, &units[..]) {
         (Action::Stop, [Unit::App(name)]) if snapshot.fleet.has_job(name) => {
             return super::run::stop(&cluster, name).await;
         }
-        (Action::Start, [unit])
-            if unit.apps(&snapshot.fleet).is_empty()
-                && first_stop::end(&cluster, &snapshot.fleet, unit).await? =>
-        {
-            return Ok(format!("The {unit} will start when an apply creates it."));
+        (Action::Start, _) if units.iter().all(awaits_apply) => {
+            let mut lines = Vec::new();
+            for unit in &units {
+                first_stop::end(&cluster, &snapshot.fleet, unit).await?;
+                lines.push(format!("The {unit} will start when an apply creates it."));
+            }
+            return Ok(text::wrap(lines));
         }
         _ => {}
     }

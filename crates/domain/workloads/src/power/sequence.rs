@@ -21,16 +21,19 @@ impl Sequence {
     ///
     /// Apps that the user has named follow one at a time, because they may stand in for each other, as two name servers do.
     pub fn new(fleet: &Fleet, units: &[Unit], apps: &[String], action: Action) -> Self {
-        let (mut order, has_clients) = match units {
-            [stack @ Unit::Stack(_)] => (
-                fleet.start_order(units),
-                action == Action::Restart && fleet.declares_needs(&stack.apps(fleet)),
-            ),
-            _ => (fleet.order_by_needs(apps.to_vec()).one_at_a_time(), false),
+        let are_stacks = units.iter().all(|unit| matches!(unit, Unit::Stack(_)));
+        let mut order = if are_stacks {
+            fleet.start_order(units)
+        } else {
+            fleet.order_by_needs(apps.to_vec()).one_at_a_time()
         };
+        let with_needs = units.iter().map(|unit| unit.apps(fleet));
+        let with_needs = with_needs
+            .filter(|apps| are_stacks && action == Action::Restart && fleet.declares_needs(apps));
+        let with_needs = BTreeSet::from_iter(with_needs.flatten());
         order.retain(|app| apps.contains(app));
         let mut early = BTreeSet::new();
-        for app in order.items().filter(|_| has_clients) {
+        for app in order.items().filter(|app| with_needs.contains(*app)) {
             let goes_down = |need: &String| {
                 let spec = fleet.apps.get(need).and_then(|record| record.last_good());
                 early.contains(need)

@@ -135,7 +135,9 @@ impl Survey {
             .map(|url| ("cluster.https_address", url.as_str()));
         let of_incus = check::used_by_incus(spec.ports(), &config.chain(urls).collect::<Vec<_>>());
         let mut ports = site.ports_to_probe(spec, listen);
-        ports.retain(|port| !of_incus.contains(port));
+        // An app that waits for its data opens no port. The program that it replaces may still have that.
+        let opens_ports = self.fleet.first_stop(spec).is_none();
+        ports.retain(|port| opens_ports && !of_incus.contains(port));
         issues.extend(of_incus.into_iter().map(check::incus_port_issue));
         let used = in_use(Dialer::Direct, listen, ports).await;
         issues.extend(

@@ -21,6 +21,7 @@ mod nats_server;
 mod notify;
 mod port_forward;
 mod power;
+mod process;
 mod ps;
 mod reboot;
 mod recovery_keys;
@@ -36,6 +37,7 @@ mod steps;
 mod sync;
 mod terminal;
 mod text;
+mod tofu;
 mod uninstall;
 
 use std::error::Error;

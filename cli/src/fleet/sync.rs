@@ -2,9 +2,7 @@
 
 mod git;
 mod journal;
-mod process;
 mod round;
-mod tofu;
 
 use std::env;
 use std::fs::{self, File, TryLockError};
@@ -25,14 +23,14 @@ use tokio::time::sleep;
 use super::Result;
 use super::connection::{Connection, connect, credentials};
 use super::status::interval;
+use super::tofu::{self, Tofu};
 use crate::shutdown::Shutdown;
 use git::{Repository, Signers};
 use journal::Journal;
 use round::Syncer;
-use tofu::Tofu;
 
 /// Replaces the argument `URL`, which other users of the computer can see.
-const URL_VARIABLE: &str = "HOMELAB_SYNC_URL";
+pub(super) const URL_VARIABLE: &str = "HOMELAB_SYNC_URL";
 
 #[derive(Args)]
 pub(crate) struct SyncArgs {
@@ -117,12 +115,8 @@ pub(super) async fn run(args: SyncArgs) -> Result<ExitCode> {
     let config = args.connection.config()?;
     let [_, client_key] = credentials(&config)?;
     let syncer = Syncer {
-        tofu: Tofu::new(
-            &args.tofu,
-            repository.work_tree().join(args.path),
-            &source,
-            client_key,
-        )?,
+        tofu: Tofu::new(&args.tofu, repository.work_tree().join(args.path))?
+            .for_sync(&source, client_key),
         repository,
         journal: Journal::new(connect(config)?, name, settings),
         approval: if args.auto_approve {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use domain_automation::sync::Source;
 use tokio::process::Command;
 
-use super::process::{self, Outcome};
+use crate::fleet::process::{self, Outcome};
 
 const TIME_LIMIT: Duration = Duration::from_secs(2 * 60);
 

@@ -6,8 +6,8 @@ use reconcile::clock;
 
 use super::git::Repository;
 use super::journal::Journal;
-use super::tofu::{SavedPlan, Tofu};
 use crate::fleet::Result;
+use crate::fleet::tofu::{SavedPlan, Tofu};
 use crate::shutdown::Shutdown;
 
 pub(super) struct Syncer<'a> {
@@ -45,7 +45,8 @@ impl Syncer<'_> {
         }
         let plan = async {
             self.repository.check_out(&head).await?;
-            self.tofu.plan().await
+            self.tofu.init().await?;
+            self.tofu.plan(&[]).await
         };
         let planned = self.shutdown.cancels(plan).await;
         journal.set_muted(false).await;

@@ -1,4 +1,4 @@
-//! Runs OpenTofu in the clone, and reads its machine-readable output.
+//! Runs OpenTofu, and reads its machine-readable output.
 
 use std::collections::BTreeSet;
 use std::io::Write as _;
@@ -25,10 +25,14 @@ const HAS_CHANGES: i32 = 2;
 
 const PLAN_FILE: &str = "plan";
 
+/// OpenTofu says this after each apply with `-target`.
+const TARGET_WARNING: &str = "Applied changes may be incomplete";
+
 pub(super) struct Tofu<'a> {
     program: PathBuf,
     root_module: PathBuf,
-    source: &'a Source,
+    /// The repository of a sync. `None` in the user's own project.
+    source: Option<&'a Source>,
     /// The key with which the sync reaches Incus. The clone lacks its file, because git ignores that.
     client_key: Option<String>,
 }
@@ -49,12 +53,7 @@ pub(super) async fn check(program: &Path) -> Outcome {
 }
 
 impl<'a> Tofu<'a> {
-    pub(super) fn new(
-        program: &Path,
-        root_module: PathBuf,
-        source: &'a Source,
-        client_key: Option<String>,
-    ) -> io::Result<Self> {
+    pub(super) fn new(program: &Path, root_module: PathBuf) -> io::Result<Self> {
         // OpenTofu runs in another folder. A name without a folder is looked up in the PATH.
         let program = match program.components().count() {
             1 => program.to_owned(),
@@ -63,23 +62,36 @@ impl<'a> Tofu<'a> {
         Ok(Self {
             program,
             root_module,
-            source,
-            client_key,
+            source: None,
+            client_key: None,
         })
     }
 
-    /// Initialises, validates and plans the root module. Returns `None` if the plan is empty.
-    pub(super) async fn plan(&self) -> Outcome<Option<SavedPlan>> {
+    pub(super) fn for_sync(self, source: &'a Source, client_key: Option<String>) -> Self {
+        Self {
+            source: Some(source),
+            client_key,
+            ..self
+        }
+    }
+
+    pub(super) async fn init(&self) -> Outcome {
         if !self.root_module.is_dir() {
             return Err("the commit doesn't have the folder of --path".to_owned());
         }
-        self.succeed(&["init", "-json", "-input=false", "-reconfigure"])
-            .await?;
+        let mut arguments = vec!["init", "-json", "-input=false"];
+        // A commit may change the backend. In a user's project, the flag would drop the values of `-backend-config`.
+        arguments.extend(self.source.map(|_| "-reconfigure"));
+        self.succeed(&arguments).await.map(drop)
+    }
+
+    /// Plans the resources with the addresses `targets`, or all. Returns `None` if the plan is empty.
+    pub(super) async fn plan(&self, targets: &[&str]) -> Outcome<Option<SavedPlan>> {
         let folder = plan_folder()
             .map_err(|error| format!("can't create a folder for the plan: {error}"))?;
         let file = folder.path().join(PLAN_FILE).display().to_string();
         // A plan writes no state, and the apply refuses a stale plan. Without the lock, the sync is never in a person's way.
-        let arguments = [
+        let mut arguments = vec![
             "plan",
             "-json",
             "-input=false",
@@ -88,6 +100,7 @@ impl<'a> Tofu<'a> {
             "-out",
             &file,
         ];
+        arguments.extend(targets.iter().flat_map(|address| ["-target", address]));
         let output = self.run(&arguments, TIME_LIMIT).await?;
         match output.status.code() {
             Some(0) => return Ok(None),
@@ -112,9 +125,10 @@ impl<'a> Tofu<'a> {
             .await
             .map_err(|reason| (PendingState::Failed, reason))?;
         for line in json_lines(&output).filter(|line| line["diagnostic"]["severity"] == "warning") {
-            let summary = self
-                .source
-                .redact(line["diagnostic"]["summary"].as_str().unwrap_or_default());
+            let summary = self.redact(line["diagnostic"]["summary"].as_str().unwrap_or_default());
+            if summary == TARGET_WARNING {
+                continue;
+            }
             // A closed log must not stop the sync.
             let _ = writeln!(io::stdout(), "Warning: {}.", crate::output::plain(&summary));
         }
@@ -164,9 +178,27 @@ impl<'a> Tofu<'a> {
         if errors.is_empty() {
             errors.push(String::from_utf8_lossy(&output.stderr).into_owned());
         }
-        errors.splice(..0, crate::key::advice_for_sync(&self.root_module));
-        let printed = self.source.redact(&errors.join("\n"));
-        process::failure(&format!("tofu {subcommand}"), output, &printed)
+        let place = match self.source {
+            Some(_) => {
+                errors.splice(..0, crate::key::advice_for_sync(&self.root_module));
+                "TF_VAR_NAME in the sync's environment"
+            }
+            None => "terraform.tfvars or TF_VAR_NAME",
+        };
+        // No caller passes such an argument.
+        let printed = errors
+            .join("\n")
+            .replace("a -var or -var-file command line argument", place);
+        process::failure(
+            &format!("tofu {subcommand}"),
+            output,
+            &self.redact(&printed),
+        )
+    }
+
+    fn redact(&self, text: &str) -> String {
+        self.source
+            .map_or_else(|| text.to_owned(), |source| source.redact(text))
     }
 }
 
@@ -203,11 +235,7 @@ fn describe_error(line: &Value) -> Option<String> {
     let place = range["filename"]
         .as_str()
         .map(|file| format!("{file}:{}: ", range["start"]["line"]));
-    // The sync passes no such argument.
-    let detail = diagnostic["detail"].as_str().unwrap_or_default().replace(
-        "a -var or -var-file command line argument",
-        "TF_VAR_NAME in the sync's environment",
-    );
+    let detail = diagnostic["detail"].as_str().unwrap_or_default();
     Some(
         format!("{}{summary}\n{detail}", place.unwrap_or_default())
             .trim_end()

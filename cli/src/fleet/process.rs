@@ -8,14 +8,14 @@ use domain_spec::value::duration;
 use tokio::process::Command;
 use tokio::time::timeout;
 
-/// The result of a step. The error is a reason for `homelabctl status`.
+/// The result of a step. The error is a reason, such as one for `homelabctl status`.
 pub(super) type Outcome<T = ()> = Result<T, String>;
 
 /// Returns a command that reads no input, and doesn't inherit the URL with its password.
 pub(super) fn command(program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(program);
     command
-        .env_remove(super::URL_VARIABLE)
+        .env_remove(super::sync::URL_VARIABLE)
         .env("GIT_TERMINAL_PROMPT", "0")
         .stdin(Stdio::null())
         .kill_on_drop(true);

@@ -23,9 +23,14 @@ use super::connection::Connection;
 use super::exec::parse_user;
 use super::replica::Selection;
 use super::{Result, text};
+pub(super) use empty::has_files;
+pub(super) use filesystem::Filesystem;
+pub(super) use hard_links::Inode;
 use local::Local;
 use mounts::{MountAccess, Mounts};
-use transfer::Transfer;
+pub(super) use remote::Remote;
+pub(super) use subfolder::create as create_subfolder;
+pub(super) use transfer::{Pass, Transfer};
 
 #[derive(Args)]
 pub(crate) struct Cp {

@@ -13,7 +13,10 @@ use crate::fleet::Result;
 use crate::fleet::files::entry::FileType;
 
 /// Whether anything but folders lies below `root`.
-pub(super) async fn has_files(filesystem: &impl Filesystem, root: &str) -> io::Result<bool> {
+pub(in crate::fleet) async fn has_files(
+    filesystem: &impl Filesystem,
+    root: &str,
+) -> io::Result<bool> {
     let mut folders = vec![root.to_owned()];
     while let Some(folder) = folders.pop() {
         for (entry, _) in filesystem.list(&folder).await? {

@@ -5,7 +5,7 @@ use std::io::Result;
 use super::hard_links::Inode;
 use crate::fleet::files::entry::Entry;
 
-pub(super) trait Filesystem {
+pub(in crate::fleet) trait Filesystem {
     type File;
     /// The most bytes that one read returns.
     const CHUNK: u32;
@@ -32,4 +32,6 @@ pub(super) trait Filesystem {
     /// Replaces a file or a link at `to`.
     async fn rename(&self, from: &str, to: &str) -> Result<()>;
     async fn remove(&self, path: &str) -> Result<()>;
+    /// Fails unless the folder is empty.
+    async fn remove_folder(&self, path: &str) -> Result<()>;
 }

@@ -6,9 +6,9 @@ use crate::fleet::files::entry::{Entry, FileType};
 
 /// A file with several names.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) struct Inode {
+pub(in crate::fleet) struct Inode {
     /// The numbers of its device and its inode, if the file system tells them.
-    pub(super) id: Option<(u64, u64)>,
+    pub(in crate::fleet) id: Option<(u64, u64)>,
 }
 
 /// The files and symbolic links of a tree.

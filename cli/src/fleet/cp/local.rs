@@ -92,6 +92,10 @@ impl Filesystem for Local {
     async fn remove(&self, path: &str) -> Result<()> {
         fs::remove_file(path)
     }
+
+    async fn remove_folder(&self, path: &str) -> Result<()> {
+        fs::remove_dir(path)
+    }
 }
 
 #[cfg(unix)]

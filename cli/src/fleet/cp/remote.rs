@@ -1,11 +1,11 @@
-//! The files of an instance or a volume, over SFTP.
+//! The files of an instance, a volume or a Docker host, over SFTP.
 
 use std::io::{self, ErrorKind, Result};
 
-use incus::UpgradedStream;
 use russh_sftp::client::RawSftpSession;
 use russh_sftp::client::error::Error;
 use russh_sftp::protocol::{FileAttributes, OpenFlags, SftpHandle, StatusCode};
+use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::filesystem::Filesystem;
 use super::hard_links::Inode;
@@ -14,14 +14,22 @@ use crate::fleet::files::entry::Entry;
 /// A request also waits for the megabytes before it, on a slow uplink.
 const TIMEOUT_SECONDS: u64 = 600;
 
-pub(super) struct Remote(RawSftpSession);
+pub(in crate::fleet) struct Remote(RawSftpSession);
 
 impl Remote {
-    pub(super) async fn open(stream: UpgradedStream) -> Result<Self> {
+    pub(in crate::fleet) async fn open(
+        stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    ) -> Result<Self> {
         let session = RawSftpSession::new(stream);
         session.set_timeout(TIMEOUT_SECONDS);
         session.init().await.map_err(to_io)?;
         Ok(Self(session))
+    }
+
+    /// Returns the absolute path without symbolic links.
+    pub(in crate::fleet) async fn canonicalize(&self, path: &str) -> Result<String> {
+        let mut names = self.0.realpath(path).await.map_err(to_io)?.files;
+        Ok(names.pop().ok_or(ErrorKind::NotFound)?.filename)
     }
 }
 
@@ -49,7 +57,10 @@ impl Filesystem for Remote {
             Vec::new(),
         );
         while let Some(batch) = before_end(self.0.readdir(&folder).await)? {
-            entries.extend(batch.files.into_iter().map(|one| {
+            // OpenSSH also lists these two.
+            let files = batch.files.into_iter();
+            let files = files.filter(|one| ![".", ".."].contains(&one.filename.as_str()));
+            entries.extend(files.map(|one| {
                 (
                     Entry::from_sftp(one.filename, &one.attrs),
                     shared_inode(&one.longname),
@@ -161,6 +172,10 @@ impl Filesystem for Remote {
 
     async fn remove(&self, path: &str) -> Result<()> {
         done(self.0.remove(path).await)
+    }
+
+    async fn remove_folder(&self, path: &str) -> Result<()> {
+        done(self.0.rmdir(path).await)
     }
 }
 

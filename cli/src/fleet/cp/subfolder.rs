@@ -7,7 +7,7 @@ use super::filesystem::Filesystem;
 use super::{Cp, Result};
 
 /// Creates the folder as the app's first start would: with the owner and the mode of the volume.
-pub(super) async fn create(volume: &impl Filesystem, subpath: &[String]) -> Result<()> {
+pub(in crate::fleet) async fn create(volume: &impl Filesystem, subpath: &[String]) -> Result<()> {
     let top = volume.stat("/").await?;
     for length in 1..=subpath.len() {
         let path = format!("/{}", subpath[..length].join("/"));

@@ -1,19 +1,25 @@
 //! Copies a tree from one file system to another.
 
+mod mirror;
 mod writer;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::io::{self, ErrorKind};
 
 use domain_automation::usage::size;
+use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 
 use super::filesystem::Filesystem;
-use super::hard_links::Files;
+use super::hard_links::{Files, Inode};
 use crate::fleet::Result;
 use crate::fleet::files::entry::{Entry, FileType};
+pub(in crate::fleet) use mirror::Pass;
 use writer::Writer;
 
-pub(super) struct Transfer<'a, S> {
+/// This many requests at a time hide the round trips.
+const CONCURRENT_FILES: usize = 32;
+
+pub(in crate::fleet) struct Transfer<'a, S> {
     source: &'a S,
     root: &'a str,
     /// Each name is the rest of a path after `root`. The first is empty, and folders come before their content.
@@ -21,43 +27,37 @@ pub(super) struct Transfer<'a, S> {
     files: Files,
     /// Whether an existing folder at the target gets the owner and the mode of the source.
     pub(super) replaces_top: bool,
+    /// The indexes of the folders that the target has as they should be.
+    unchanged_folders: HashSet<usize>,
+    /// Whether a program still writes to the source. A file that vanishes or shrinks is then left out.
+    is_live: bool,
 }
 
 impl<'a, S: Filesystem> Transfer<'a, S> {
     /// Lists the source. It follows a link only at `root` itself.
-    pub(super) async fn scan(
+    pub(in crate::fleet) async fn scan(
         source: &'a S,
         root: &'a str,
         owner: Option<(u32, u32)>,
     ) -> Result<Self> {
-        let (mut entries, mut index) = (
-            vec![source.stat(root).await.map_err(failed("read", root))?],
-            0,
-        );
-        let mut inodes = HashMap::new();
-        while let Some(entry) = entries.get_mut(index) {
-            (entry.uid, entry.gid) = owner.unwrap_or((entry.uid, entry.gid));
-            index += 1;
-            if entry.r#type == FileType::Folder {
-                let (folder, path) = (entry.name.clone(), join(root, &entry.name));
-                for (child, inode) in source.list(&path).await.map_err(failed("read", &path))? {
-                    let name = format!("{folder}/{}", child.name);
-                    let is_plain = !["", ".", ".."].contains(&child.name.as_str())
-                        && !child.name.contains(std::path::is_separator);
-                    if !is_plain
-                        || child.name.contains(char::REPLACEMENT_CHARACTER)
-                            && source.lstat(&join(root, &name)).await.is_err()
-                    {
-                        return Err(format!(
-                            "{:?} has no valid UTF-8 name. Rename it. Nothing was copied",
-                            join(root, &name)
-                        )
-                        .into());
-                    }
-                    inodes.extend(inode.map(|inode| (entries.len(), inode)));
-                    entries.push(Entry { name, ..child });
-                }
+        let mut entries = vec![source.stat(root).await.map_err(failed("read", root))?];
+        let (mut inodes, mut listed) = (HashMap::new(), 0);
+        while listed < entries.len() {
+            let folders = entries[listed..].iter();
+            let folders = folders.filter(|one| one.r#type == FileType::Folder);
+            let children: Vec<_> = stream::iter(folders)
+                .map(|folder| list(source, root, &folder.name))
+                .buffered(CONCURRENT_FILES)
+                .try_concat()
+                .await?;
+            listed = entries.len();
+            for (entry, inode) in children {
+                inodes.extend(inode.map(|inode| (entries.len(), inode)));
+                entries.push(entry);
             }
+        }
+        for entry in &mut entries {
+            (entry.uid, entry.gid) = owner.unwrap_or((entry.uid, entry.gid));
         }
         if entries[0].r#type == FileType::Other {
             return Err(format!("{root:?} is neither a file nor a folder").into());
@@ -68,7 +68,16 @@ impl<'a, S: Filesystem> Transfer<'a, S> {
             files: Files::group(&entries, &inodes),
             entries,
             replaces_top: false,
+            unchanged_folders: HashSet::new(),
+            is_live: false,
         })
+    }
+
+    /// Replaces what the source has said about hard links. The keys are paths after the root, such as `/a/b`.
+    pub(in crate::fleet) fn set_inodes(&mut self, inodes: &HashMap<String, Inode>) {
+        let entries = self.entries.iter().enumerate();
+        let inodes = entries.filter_map(|(index, one)| Some((index, *inodes.get(&one.name)?)));
+        self.files = Files::group(&self.entries, &inodes.collect());
     }
 
     /// A file with several names counts once.
@@ -81,7 +90,7 @@ impl<'a, S: Filesystem> Transfer<'a, S> {
     }
 
     /// Returns the uid and the gid of the top folder.
-    pub(super) fn owner(&self) -> (u32, u32) {
+    pub(in crate::fleet) fn owner(&self) -> (u32, u32) {
         (self.entries[0].uid, self.entries[0].gid)
     }
 
@@ -99,7 +108,7 @@ impl<'a, S: Filesystem> Transfer<'a, S> {
     }
 
     fn summary_with(&self, bytes: u64) -> String {
-        let files = self.of_type(&[FileType::File, FileType::Link]).count();
+        let files = self.files.names.iter().map(Vec::len).sum();
         format!("{} ({})", count(files, "file"), size(bytes))
     }
 
@@ -140,7 +149,10 @@ impl<'a, S: Filesystem> Transfer<'a, S> {
     pub(super) async fn run(&self, to: &impl Filesystem, target: &str) -> Result<Vec<String>> {
         let writer = Writer::new(self, to, target);
         let mut created = Vec::new();
-        for folder in self.of_type(&[FileType::Folder]) {
+        for (index, folder) in self.entries.iter().enumerate() {
+            if folder.r#type != FileType::Folder || self.unchanged_folders.contains(&index) {
+                continue;
+            }
             let path = join(target, &folder.name);
             match to.create_folder(&path).await {
                 Ok(()) => created.push((path, folder)),
@@ -199,6 +211,33 @@ impl<'a, S: Filesystem> Transfer<'a, S> {
         ));
         Ok(lines)
     }
+}
+
+/// Lists `folder`, which is a path after `root`. So are the names in the result.
+async fn list(
+    source: &impl Filesystem,
+    root: &str,
+    folder: &str,
+) -> Result<Vec<(Entry, Option<Inode>)>> {
+    let path = join(root, folder);
+    let mut children = match source.list(&path).await {
+        // A program has deleted the folder since its parent was listed.
+        Err(error) if error.kind() == ErrorKind::NotFound && !folder.is_empty() => Vec::new(),
+        children => children.map_err(failed("read", &path))?,
+    };
+    for (child, _) in &mut children {
+        let is_plain = !["", ".", ".."].contains(&child.name.as_str())
+            && !child.name.contains(std::path::is_separator);
+        let is_lossy = child.name.contains(char::REPLACEMENT_CHARACTER);
+        child.name = format!("{folder}/{}", child.name);
+        let path = join(root, &child.name);
+        if !is_plain || is_lossy && source.lstat(&path).await.is_err() {
+            return Err(
+                format!("{path:?} has no valid UTF-8 name. Rename it. Nothing was copied").into(),
+            );
+        }
+    }
+    Ok(children)
 }
 
 fn count(number: usize, noun: &str) -> String {

@@ -11,15 +11,17 @@ use indicatif::ProgressBar;
 use reconcile::clock;
 use tokio::sync::Semaphore;
 
-use super::{Filesystem, Transfer, failed, join};
+use super::{CONCURRENT_FILES, Filesystem, Transfer, failed, join};
 use crate::fleet::files::entry::FileType;
 use crate::progress;
 
-/// These hide the round trips.
-const CONCURRENT_FILES: usize = 32;
+/// This many requests at a time hide the round trips.
 const CONCURRENT_CHUNKS: usize = 32;
 /// A name tries to link to this many copies of its file. That keeps the time linear on a share without hard links.
 const LINK_ATTEMPTS: usize = 16;
+
+/// No chunk is larger.
+static ZEROS: [u8; 256 << 10] = [0; _];
 
 pub(super) struct Writer<'a, S, T> {
     transfer: &'a Transfer<'a, S>,
@@ -129,8 +131,13 @@ impl<'a, S: Filesystem, T: Filesystem> Writer<'a, S, T> {
             }
             self.to.rename(&temporary, &self.path(index)).await
         };
-        if let Err(error) = copy.await {
-            self.fail(index, &temporary, error).await;
+        let has_changed = |kind| matches!(kind, ErrorKind::NotFound | ErrorKind::UnexpectedEof);
+        match copy.await {
+            Ok(()) => {}
+            Err(error) if self.transfer.is_live && has_changed(error.kind()) => {
+                let _ = self.to.remove(&temporary).await;
+            }
+            Err(error) => self.fail(index, &temporary, error).await,
         }
     }
 
@@ -143,11 +150,15 @@ impl<'a, S: Filesystem, T: Filesystem> Writer<'a, S, T> {
             let data = source.read(&input, offset).await?;
             let length = data.len() as u64;
             if length < (size - offset).min(S::CHUNK.into()) {
-                return Err(io::Error::other(
+                return Err(io::Error::new(
+                    ErrorKind::UnexpectedEof,
                     "it has shrunk during the copy. Stop the program that writes it",
                 ));
             }
-            to.write(&output, offset, data).await?;
+            // A chunk of zeros stays a hole. The last chunk gives the file its size.
+            if offset + length >= size || *data != ZEROS[..data.len()] {
+                to.write(&output, offset, data).await?;
+            }
             self.bar.inc(length);
             Ok(())
         };

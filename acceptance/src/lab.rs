@@ -66,7 +66,7 @@ pub use oci::Kind;
 pub use peer::Peer;
 pub use record::Record;
 pub use registry::{Login, Registry};
-pub use repositories::Repository;
+pub use repositories::{Repository, SshClient};
 pub use s3::S3;
 pub use sites::Sites;
 pub use tunnel::{Keypair, Tunnel};

@@ -36,6 +36,7 @@ pub(crate) mod later;
 mod machines;
 pub(crate) mod media;
 mod members;
+mod migrate;
 pub(crate) mod moves;
 mod network;
 pub(crate) mod networks;
@@ -139,6 +140,7 @@ pub fn all() -> Vec<Scenario> {
         privacy::SCENARIOS,
         networks::SCENARIOS,
         household::SCENARIOS,
+        migrate::SCENARIOS,
         large_household::SCENARIOS,
         newcomer::SCENARIOS,
         chores::SCENARIOS,

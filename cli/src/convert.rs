@@ -211,7 +211,7 @@ fn project_name(text: &str) -> Result<String, String> {
     }
 }
 
-fn absolute_folder(text: &str) -> Result<String, &'static str> {
+pub(crate) fn absolute_folder(text: &str) -> Result<String, &'static str> {
     if text.starts_with(['/', '$']) {
         Ok(text.to_owned())
     } else {

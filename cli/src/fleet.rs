@@ -14,6 +14,7 @@ mod files;
 mod history;
 mod init;
 mod logs;
+mod migrate;
 mod moves;
 mod names;
 #[cfg(target_os = "linux")]
@@ -70,6 +71,12 @@ pub(crate) enum Command {
     /// machine. Without --upgrade it replaces no file, and it changes nothing in Incus. Other commands that you run in this folder find the
     /// cluster in `homelab.json`; flags and variables win. In a subfolder, the Incus of this machine wins too, with a warning.
     Init(init::Init),
+    /// Move the Compose projects of a running Docker into this project, with their data
+    ///
+    /// The command first prints what moves, and what stays and why. It copies the data while the old containers serve, and
+    /// stops them only for the last changes. A project that doesn't become healthy runs under Docker again, and the exit code
+    /// is 1. The command deletes nothing of Docker's. After an interruption, run it again.
+    Migrate(migrate::Migrate),
     /// Check for faults that would fail later (exit code 2), and print a remedy for each
     ///
     /// The command checks versions, pools and their space, bridges, the firewall, clocks, certificates, backups and the
@@ -246,6 +253,7 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
     let result = runtime.block_on(async {
         let text = match command {
             Command::Status(args) => return Box::pin(status::run(args)).await,
+            Command::Migrate(args) => return Box::pin(migrate::run(args)).await,
             Command::Sync(args) => return Box::pin(sync::run(args)).await,
             #[cfg(target_os = "linux")]
             Command::Device(command) => return Box::pin(device::run(command)).await,

@@ -9,7 +9,10 @@ const WIDTH: usize = 100;
 
 /// The headings of the help, each with its commands.
 const GROUPS: [(&str, &str); 7] = [
-    ("Set up", "init convert key secret doctor completion"),
+    (
+        "Set up",
+        "init migrate convert key secret doctor completion",
+    ),
     ("Watch", "status ps logs history"),
     (
         "Apps and jobs",
@@ -35,6 +38,9 @@ const EXAMPLES: &[&str] = &[
     "init --remote home",
     "init --module nats",
     "init --upgrade",
+    "migrate",
+    "migrate --from ssh://root@nas --skip tools/watchtower",
+    "migrate --back blog",
     "convert ../feeds/compose.yaml --out .",
     "convert ~/compose --out . --skip watchtower",
     "key",

@@ -41,7 +41,29 @@ impl Repository {
     }
 }
 
+/// How `ssh` logs in to the server of [`Lab::ssh_server`].
+pub struct SshClient {
+    pub url: String,
+    pub options: String,
+}
+
 impl Lab {
+    /// Starts an SSH server whose shells have these variables.
+    pub fn ssh_server(&self, environment: &[(&str, String)]) -> Result<(Repository, SshClient)> {
+        let (server, home) = (self.sftp_server()?, self.public("sftp"));
+        let exports = environment.iter();
+        let exports = exports.map(|(name, value)| format!("export {name}='{value}'\n"));
+        fs::write(home.join(".bashrc"), String::from_iter(exports))?;
+        let known_hosts = server.secrets["/root/.ssh/known_hosts"].as_str();
+        fs::write(home.join("known_hosts"), known_hosts.unwrap_or_default())?;
+        let home = home.display();
+        let client = SshClient {
+            url: format!("ssh://root@{ADDRESS}"),
+            options: format!("-F none -i {home}/user -o UserKnownHostsFile={home}/known_hosts"),
+        };
+        Ok((server, client))
+    }
+
     pub fn rest_server(&self) -> Result<Repository> {
         self.rest_server_in(&self.public("rest"))
     }

@@ -9,6 +9,7 @@ pub(super) const PATH: &str = "docs/guides/ephemeral-resources.md";
 /// The guides in the order in which a user needs them.
 pub(super) const ORDER: &[&str] = &[
     "getting-started",
+    "move-from-docker",
     "three-mini-pcs",
     "concepts",
     "convert-compose-files",

@@ -5,6 +5,7 @@ pub mod doctor;
 pub mod health;
 pub mod job;
 pub mod maintenance;
+pub mod migrate;
 pub mod notify;
 pub mod reboot;
 pub mod self_test;

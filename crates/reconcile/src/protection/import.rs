@@ -7,7 +7,7 @@ use domain_fleet::store::history::Author;
 use domain_fleet::store::scratch::Purpose;
 use domain_fleet::unit::Unit;
 use domain_fleet::volume_copy::{Role, StoredVolume, is_copy_on_write};
-use domain_protection::import::{Import, has_arrived};
+use domain_protection::import::{Import, has_arrived, with_owner};
 use domain_spec::app::Extension;
 use incus::UpgradedStream;
 use tokio::time::sleep;
@@ -20,7 +20,7 @@ use crate::context::retry::retry_transient;
 use crate::context::{self, Context};
 use crate::error::Error;
 use crate::protection::moves::{self, Activity, OnProgress};
-use crate::volume::{copies, space};
+use crate::volume::{self, copies, space};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -119,6 +119,20 @@ pub async fn run<E: From<Error>>(
         }
     };
     scratch::with(context, unit, Purpose::Files, &id, work).await
+}
+
+/// Stores the owner of the files that were copied straight into `live`, so that no app takes the volume over.
+pub async fn keep_owner(
+    context: &Context,
+    live: &StoredVolume,
+    owner: (u32, u32),
+) -> Result<(), Error> {
+    let mut keys = with_owner(live, owner).config;
+    keys.retain(|key, _| !live.config.contains_key(key));
+    if keys.is_empty() {
+        return Ok(());
+    }
+    volume::configure(&Fence::new(context), copies::location(live), &keys).await
 }
 
 /// Waits until another process has ended the switch. Fails unless the unit then has the files of `scratch`.

@@ -142,6 +142,20 @@ impl Plan {
         self.changes().filter_map(obstacle).chain(losses).collect()
     }
 
+    /// Describes the changes of existing resources that a migration leaves to a person. It may update the proxy, and
+    /// update or replace the resources with the addresses `own`.
+    pub fn beyond_migration(&self, own: &[&str]) -> Vec<String> {
+        let is_allowed = |verb: &str, address: &str| match verb {
+            "create" => true,
+            "update" => own.contains(&address) || address.starts_with("module.proxy."),
+            "replace" => own.contains(&address),
+            _ => false,
+        };
+        let changes = self.changes().map(|(verb, one)| (verb, &one.address));
+        let others = changes.filter(|(verb, address)| !is_allowed(verb, address));
+        Vec::from_iter(others.map(|(verb, address)| format!("{verb} {address}")))
+    }
+
     /// Returns the resources that the plan changes, each with a verb.
     fn changes(&self) -> impl Iterator<Item = (&str, &ResourceChange)> {
         self.resource_changes

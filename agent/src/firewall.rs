@@ -1,5 +1,5 @@
-//! Probes the firewall rules of the agent's member, and loads them again after a flush. Every agent does this, acting or
-//! not. `domain_automation::agent::firewall` makes the decisions.
+//! Probes the firewall rules of the agent's member, loads them again after a flush, and opens Docker's firewall. Every
+//! agent does this, acting or not. `domain_automation::agent::firewall` makes the decisions.
 
 mod probe;
 
@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use domain_automation::agent::Pass;
+use domain_automation::agent::firewall::docker::{self, Openings};
 use domain_automation::agent::firewall::probe::{Subnets, isolated_workloads};
 use domain_automation::agent::firewall::tables::{Loads, probe_ports};
 use domain_automation::agent::firewall::{Repair, Repairs};
@@ -15,6 +16,7 @@ use domain_fleet::health::HealthReport;
 use domain_fleet::health::firewall::{Firewall, Rules};
 use domain_fleet::observation::{Status, Workload};
 use domain_fleet::view::FleetView;
+use domain_spec::bridge_name;
 use reconcile::agent::firewall;
 use reconcile::agent::firewall::reload;
 use reconcile::cluster::Cluster;
@@ -47,6 +49,8 @@ struct Observed {
     isolated: BTreeSet<String>,
     /// The ports that show whether the member has the other tables that it needs.
     table_ports: BTreeSet<u16>,
+    /// The networks of the workloads on this member.
+    networks: BTreeSet<String>,
     is_held: bool,
     is_rolling_out: bool,
 }
@@ -73,6 +77,7 @@ impl FirewallMonitor {
                 .map(|one| one.bridge)
                 .collect(),
             table_ports: probe_ports(view, &pass.own.member),
+            networks: docker::networks(view, &pass.own.member),
             is_held: view.fleet.hold(&pass.app, view.now).is_some(),
             is_rolling_out: pass.is_rolling_out(view),
         }));
@@ -83,8 +88,11 @@ impl FirewallMonitor {
         let mut watcher = Watcher::new(report);
         loop {
             sleep(INTERVAL).await;
-            let observed = nic.error().is_none().then(|| self.0.borrow().clone());
-            let Some(observed) = observed.flatten() else {
+            let observed = self.0.borrow().clone();
+            if let Some(observed) = observed.as_ref().filter(|one| !one.is_held) {
+                Box::pin(watcher.open_docker(observed)).await;
+            }
+            let Some(observed) = observed.filter(|_| nic.error().is_none()) else {
                 watcher.publish(Firewall::default());
                 continue;
             };
@@ -112,6 +120,8 @@ struct Watcher {
     has_hook: bool,
     repairs: Repairs,
     loads: Loads,
+    openings: Openings,
+    has_docker: bool,
 }
 
 impl Watcher {
@@ -127,6 +137,8 @@ impl Watcher {
             has_hook: false,
             repairs: Repairs::default(),
             loads: Loads::default(),
+            openings: Openings::default(),
+            has_docker: false,
         }
     }
 
@@ -159,7 +171,7 @@ impl Watcher {
             ..self.found
         });
         if self.next_nat_probe <= Instant::now() {
-            self.probe_nat(own_bridge).await;
+            self.probe_forwarding(observed).await;
         }
         if observed.is_held {
             return Ok(None);
@@ -182,11 +194,32 @@ impl Watcher {
                 );
                 reload::record(cluster, own, "load the firewall rules of Incus").await;
                 reload::incus_rules(cluster, own, own_bridge, &observed.workloads).await?;
-                self.probe_nat(own_bridge).await;
+                self.probe_forwarding(observed).await;
             }
             None => {}
         }
         Ok(repair)
+    }
+
+    async fn open_docker(&mut self, observed: &Observed) {
+        let (networks, uptime) = (&observed.networks, self.started_at.elapsed());
+        let is_blocked = self.found.bridges == Rules::Missing;
+        if !self.openings.is_due(networks, is_blocked, uptime) {
+            return;
+        }
+        match reload::open_docker(&observed.cluster, &observed.own, networks).await {
+            Ok(has_docker) => {
+                self.openings.record(networks);
+                self.has_docker = has_docker;
+                if has_docker {
+                    self.next_nat_probe = Instant::now();
+                }
+            }
+            Err(error) => tracing::info!(
+                "could not open Docker's firewall, retrying: {}",
+                error.describe()
+            ),
+        }
     }
 
     /// A firewall of the member may drop the probes too, so any other sign of a flush counts as well.
@@ -219,10 +252,22 @@ impl Watcher {
         Ok(())
     }
 
-    async fn probe_nat(&mut self, own_bridge: &str) {
-        let incus = probe::send(self.subnets.nat_probe(own_bridge), Rules::Missing).await;
+    /// Probes the NAT of Incus. Also probes the member's own firewall, if it has Docker or apps on our bridges.
+    async fn probe_forwarding(&mut self, observed: &Observed) {
+        let Observed {
+            own_bridge,
+            networks,
+            ..
+        } = observed;
+        let matters = self.has_docker || networks.iter().any(|name| bridge_name::is_ours(name));
+        let probes = self.subnets.forwarding_probes(own_bridge);
+        let (incus, bridges) = tokio::join!(
+            probe::send(self.subnets.nat_probe(own_bridge), Rules::Missing),
+            probe::send_through_firewall(probes.filter(|_| matters)),
+        );
         self.publish(Firewall {
             incus,
+            bridges,
             ..self.found
         });
         self.next_nat_probe = Instant::now() + NAT_INTERVAL;

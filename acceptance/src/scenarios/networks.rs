@@ -5,6 +5,7 @@
 mod blocked;
 mod changes;
 mod dhcp;
+mod docker;
 mod failover;
 mod household;
 mod lan;
@@ -29,6 +30,25 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 40,
         tier: Tier::Test,
         run: one_server::on_plain_linux,
+    },
+    Scenario {
+        name: "apps_work_beside_docker",
+        proves: "Beside the real Docker, a published port answers the LAN, and apps reach each other, also after a restart \
+                 of Docker and in both boot orders. Docker's unpublished ports stay closed. `uninstall` removes our rules.",
+        group: GROUP,
+        needs: &[Need::Images],
+        seconds: 120,
+        tier: Tier::Scenarios,
+        run: docker::run,
+    },
+    Scenario {
+        name: "a_firewall_beside_docker_is_reported",
+        proves: "`doctor --try` and `status` report a second firewall that drops forwarded packets, and don't blame Docker.",
+        group: GROUP,
+        needs: &[Need::Images],
+        seconds: 120,
+        tier: Tier::Scenarios,
+        run: docker::behind_another_firewall,
     },
     Scenario {
         name: "a_private_network_outlasts_changes_of_the_cluster",

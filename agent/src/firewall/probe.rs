@@ -4,14 +4,11 @@ use std::io;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use domain_automation::agent::firewall::probe::Probe;
+use domain_automation::agent::firewall::probe::{PORT, Probe};
 use domain_fleet::health::firewall::Rules;
-use rustix::net::{AddressFamily, SocketFlags, SocketType, ipproto, socket_with};
+use rustix::net::{AddressFamily, Protocol, SocketFlags, SocketType, ipproto, socket_with};
 use tokio::net::UdpSocket;
 use tokio::time::timeout;
-
-/// The port of traceroute.
-const PORT: u16 = 33434;
 
 /// The kernel gives up on an address after three seconds.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -30,6 +27,20 @@ pub(super) async fn send(probe: Option<Probe>, doubtful: Rules) -> Rules {
     }
 }
 
+/// Returns `Missing` if a firewall rejects the first probe, or drops it twice while the member answers the second.
+pub(super) async fn send_through_firewall(probes: Option<[Probe; 2]>) -> Rules {
+    let Some([forwarded, expiring]) = probes else {
+        return Rules::Unknown;
+    };
+    for _ in 0..2 {
+        let rules = send_once(forwarded).await;
+        if rules != Rules::Unknown || send_once(expiring).await == Rules::Unknown {
+            return rules;
+        }
+    }
+    Rules::Missing
+}
+
 async fn send_once(probe: Probe) -> Rules {
     match timeout(TIMEOUT, exchange(probe)).await {
         Ok(Ok(rules)) => rules,
@@ -38,17 +49,15 @@ async fn send_once(probe: Probe) -> Rules {
 }
 
 async fn exchange(probe: Probe) -> io::Result<Rules> {
-    let raw = socket_with(
-        AddressFamily::INET,
-        SocketType::RAW,
-        FLAGS,
-        Some(ipproto::ICMP),
-    )?;
-    // Tokio has no type for a raw socket, which receives as one for UDP does.
-    let icmp = UdpSocket::from_std(raw.into())?;
-    // A new port makes a new connection, so the kernel asks the rules again.
-    let sender = connect(probe.destination()).await?;
-    sender.send(&[]).await?;
+    let icmp = raw_socket(ipproto::ICMP)?;
+    if let Some((gateway, packet)) = probe.detour() {
+        raw_socket(ipproto::RAW)?
+            .send_to(&packet, (gateway, 0))
+            .await?;
+    } else {
+        // A new port makes a new connection, so the kernel asks the rules again.
+        connect(probe.destination()).await?.send(&[]).await?;
+    }
     let mut packet = [0; 128];
     loop {
         let length = icmp.recv(&mut packet).await?;
@@ -56,6 +65,12 @@ async fn exchange(probe: Probe) -> io::Result<Rules> {
             return Ok(rules);
         }
     }
+}
+
+/// Tokio has no type for a raw socket, which sends and receives as one for UDP does.
+fn raw_socket(protocol: Protocol) -> io::Result<UdpSocket> {
+    let raw = socket_with(AddressFamily::INET, SocketType::RAW, FLAGS, Some(protocol))?;
+    UdpSocket::from_std(raw.into())
 }
 
 /// A socket that is only bound would accept datagrams from everyone while the probe lasts.

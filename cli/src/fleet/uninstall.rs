@@ -77,6 +77,10 @@ fn describe(found: &Leftovers) -> impl Iterator<Item = String> {
             .iter()
             .map(|name| format!("instance {name}")),
     );
+    objects.extend(found.firewalls.iter().map(|member| {
+        let machine = member.as_deref().unwrap_or("the server");
+        format!("homelab's rules in Docker's firewall on {machine}")
+    }));
     objects.extend(found.volumes.iter().map(name));
     objects.extend(
         found

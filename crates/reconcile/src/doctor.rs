@@ -45,6 +45,7 @@ pub async fn report(cluster: &Cluster, tofu_version: Option<String>) -> Result<R
     let mut observation = Observation {
         bridges: bridges(cluster).await?,
         silent_endpoints: silent_endpoints(&snapshot).await,
+        opens_docker: snapshot.listing.nics.values().any(|one| one.opens_docker),
         certificates: crate::trust::certificates(cluster).await?,
         warnings: store::project::check_certificate(cluster).await?,
         current_problems: status.problems.len(),

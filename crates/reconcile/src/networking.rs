@@ -1,6 +1,7 @@
 //! Reads and prepares what the network interfaces (cards) of a workload need. `domain_workloads::networking` makes the
 //! decisions.
 
+pub(crate) mod docker;
 pub mod hooks;
 pub(crate) mod isolation;
 pub mod private_network;

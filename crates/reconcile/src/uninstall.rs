@@ -14,6 +14,7 @@ use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::error::{Error, ignore_not_found};
+use crate::networking::docker;
 use crate::service::bridge;
 use crate::volume::copies;
 use crate::{observe, store};
@@ -69,7 +70,22 @@ pub async fn find(cluster: &Cluster) -> Result<Leftovers, Error> {
             found.project = Some(project.name);
         }
     }
+    // The API can't show the rules. They go before the fleet's records, so none are left without those.
+    if found.project.is_some() || !found.profiles.is_empty() {
+        found.firewalls = firewalls(cluster, &staying).await?;
+    }
     Ok(found)
+}
+
+/// Returns the members with Docker, unless one of the instances that stay needs our rules there.
+pub(crate) async fn firewalls(
+    cluster: &Cluster,
+    staying: &[Instance],
+) -> Result<Vec<Option<String>>, Error> {
+    if uninstall::needs_firewall(staying.iter().map(|one| one.config.as_ref())) {
+        return Ok(Vec::new());
+    }
+    Box::pin(docker::members(cluster)).await
 }
 
 /// Returns the agent's images and those that we have pulled. Skips images that are in use, because projects can share
@@ -112,6 +128,9 @@ pub async fn delete(context: &Context, leftovers: &Leftovers) -> Result<(), Erro
             ))
             .await;
         ignore_not_found(fence.finish(instance::delete(project, name)).await)?;
+    }
+    for member in &leftovers.firewalls {
+        Box::pin(docker::close(&fence, member)).await?;
     }
     for volume in &leftovers.volumes {
         copies::delete_temporary(&fence, volume).await?;

@@ -31,6 +31,8 @@ pub struct Observation {
     pub bridges: Vec<ManagedBridge>,
     /// The endpoints that accept no connection, by app.
     pub silent_endpoints: BTreeMap<String, SilentEndpoint>,
+    /// Whether a workload has the start hook that opens Docker's firewall.
+    pub opens_docker: bool,
     pub certificates: Vec<Certificate>,
     /// The warnings that a plan would show about the server and the projects.
     pub warnings: Vec<Issue>,
@@ -67,7 +69,7 @@ pub fn report(observation: &Observation, fleet: &Fleet, facts: &Facts) -> Report
     versions::check(observation, fleet, facts, &mut report);
     machines::check(observation, facts, &mut report);
     storage::check(observation, fleet, facts, &mut report);
-    network::check(observation, facts, &mut report);
+    network::check(observation, fleet, facts, &mut report);
     report.problems.extend(
         observation
             .certificates

@@ -18,6 +18,8 @@ type Config = BTreeMap<String, String>;
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Leftovers {
     pub instances: Vec<String>,
+    /// The members that may have our rules in Docker's firewall; `None` for a single server.
+    pub firewalls: Vec<Option<String>>,
     /// Caches and temporary volumes.
     pub volumes: Vec<StoredVolume>,
     pub images: Vec<String>,
@@ -85,6 +87,14 @@ pub fn check<'a>(
             names.join(", ")
         )),
     }
+}
+
+/// Whether any of these instances, given by their configs, needs our rules in Docker's firewall. All fleets of a
+/// cluster share the rules.
+pub fn needs_firewall<'a>(mut staying: impl Iterator<Item = Option<&'a Config>>) -> bool {
+    staying.any(|config| {
+        config.is_none_or(|config| config.keys().any(|key| key.starts_with(KEY_PREFIX)))
+    })
 }
 
 /// Whether a profile is ours. Records count only in our fleet project, because the project of our workloads may hold

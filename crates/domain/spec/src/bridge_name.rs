@@ -4,7 +4,7 @@
 use crate::service::stable_hash;
 
 /// The start of the name of each of our bridges.
-const PREFIX: &str = "homelab-";
+pub const PREFIX: &str = "homelab-";
 
 /// The name prefix of an isolated stack's bridge. The stack's firewall rules match on it.
 const STACK_PREFIX: &str = "homelab-s";

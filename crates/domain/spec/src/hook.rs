@@ -48,6 +48,9 @@ impl Script {
     pub const LOAD_RULES: Self = Self(include_str!("hook/load_rules.sh"));
     pub const TRY_RULES: Self = Self(include_str!("hook/try_rules.sh"));
     pub const OWN_RULES: Self = Self(include_str!("hook/own_rules.sh"));
+    pub const FIND_IPTABLES: Self = Self(include_str!("hook/find_iptables.sh"));
+    pub const OPEN_DOCKER: Self = Self(include_str!("hook/open_docker.sh"));
+    pub const CLOSE_DOCKER: Self = Self(include_str!("hook/close_docker.sh"));
     pub const CONNECT_MEMBERS: Self = Self(include_str!("hook/connect_members.sh"));
     pub const SEND_HEARTBEATS: Self = Self(include_str!("hook/send_heartbeats.sh"));
     pub const DELETE_TUNNEL: Self = Self(include_str!("hook/delete_tunnel.sh"));
@@ -73,6 +76,7 @@ impl Mark {
     /// The tunnels and the members' addresses follow this mark.
     pub const PRIVATE: Self = Self("homelab-private");
     pub const HAIRPIN: Self = Self("homelab-hairpin");
+    pub const DOCKER: Self = Self("homelab-docker");
 
     /// Returns the words after the mark; `None` if `line` is not a hook with this mark.
     pub fn words(self, line: &str) -> Option<impl Iterator<Item = &str>> {

@@ -3,6 +3,7 @@
 pub mod addresses;
 pub mod admit;
 pub mod check;
+pub mod docker;
 pub mod hairpin;
 pub mod hook_runner;
 pub mod hosts_file;

@@ -296,7 +296,7 @@ fn own_networks(
 }
 
 /// Returns the online members, or `None` for a single server.
-fn online(listing: &Listing) -> Vec<Option<String>> {
+pub(super) fn online(listing: &Listing) -> Vec<Option<String>> {
     let members = listing
         .members
         .iter()

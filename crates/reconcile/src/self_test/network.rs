@@ -1,7 +1,8 @@
 //! The checks of a service, of isolation and of a private network.
 
-use domain_automation::self_test::specs::{NETWORK, Specs, download};
+use domain_automation::self_test::specs::{NETWORK, Specs, download, download_from};
 use domain_automation::self_test::{Check, Outcome, Subject};
+use domain_workloads::service::bridge::FIREWALL_ADVICE;
 use futures_util::future::join_all;
 
 use super::apps::{Apps, NotPassed, OWNER, Result, ensure};
@@ -11,7 +12,8 @@ use crate::service::silent_endpoints;
 use crate::snapshot;
 use crate::stack::{self, StackError};
 
-/// Connects from this computer, as a client on the LAN would.
+/// Connects from this computer, as a client on the LAN would. Also connects from the app, because this computer may be
+/// the member, whose own connections pass no rule for forwarded packets.
 pub(super) async fn service(apps: Apps<'_>, pair: [&Subject; 2]) -> Result {
     let [subject, _] = pair;
     apps.apply_server(Check::Service, pair).await?;
@@ -25,6 +27,16 @@ pub(super) async fn service(apps: Apps<'_>, pair: [&Subject; 2]) -> Result {
         let cause = format!("the app doesn't answer at {}", silent.endpoint);
         return Err(NotPassed(Outcome::failed_with_help(cause, silent.advice())));
     }
+    let (host, port) = (listen.address.to_string(), rule.port.listen);
+    if !apps
+        .exec(&subject.server(), &download_from(&host, port))
+        .await?
+    {
+        return Err(blocked(
+            format!("an app gets no answer at {host}:{port}"),
+            subject,
+        ));
+    }
     let connected =
         Dialer::Direct.connect((listen.address, rule.port.listen).into(), CONNECT_TIMEOUT);
     let reason = "this computer has no route to the member";
@@ -32,6 +44,14 @@ pub(super) async fn service(apps: Apps<'_>, pair: [&Subject; 2]) -> Result {
         .await
         .map(drop)
         .map_err(|_| NotPassed(Outcome::NotTried(reason.to_owned())))
+}
+
+fn blocked(cause: String, subject: &Subject) -> NotPassed {
+    let help = format!(
+        "A firewall on {} probably drops forwarded packets. {FIREWALL_ADVICE}",
+        subject.member
+    );
+    NotPassed(Outcome::failed_with_help(cause, help))
 }
 
 /// Checks that the member's test server, which is outside an isolated stack, can't reach an app inside it.
@@ -102,7 +122,8 @@ pub(super) async fn reach(
     if let Some((_, failure)) = failure(subject) {
         return Err(failure.clone());
     }
-    let peer = if next == subject || failure(next).is_some() {
+    let is_alone = next == subject || failure(next).is_some();
+    let peer = if is_alone {
         let neighbour = apps.specs.neighbour(subject)?;
         let name = neighbour.name.clone();
         apps.apply(neighbour, true).await?;
@@ -112,6 +133,10 @@ pub(super) async fn reach(
     };
     if apps.exec(&subject.server(), &download(&peer)).await? {
         return Ok(());
+    }
+    if is_alone {
+        let cause = "an app gets no answer from an app on the same bridge";
+        return Err(blocked(cause.to_owned(), subject));
     }
     let cluster = &apps.context.cluster;
     let mut snapshot = snapshot::read_basic(cluster).await?;

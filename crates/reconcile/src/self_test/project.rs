@@ -13,9 +13,10 @@ use super::apps::OWNER;
 use crate::cluster::{Cluster, Settings};
 use crate::context::Context;
 use crate::context::deadline::Deadline;
+use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
-use crate::networking::private_network;
+use crate::networking::{docker, private_network};
 use crate::observe::facts;
 use crate::{app, observe, store, uninstall};
 
@@ -101,16 +102,19 @@ async fn delete_rest(context: &Context) -> Result<(), Error> {
     let cluster = &context.cluster;
     let client = &cluster.client;
     let instances = client.send(instance::list_everywhere()).await?.into_iter();
+    let (own, staying): (Vec<_>, Vec<_>) = instances.partition(|one| one.project == NAME);
+    for member in uninstall::firewalls(cluster, &staying).await? {
+        // The self-test may have found that this member runs no hook. Its project must go nevertheless.
+        let _ = Box::pin(docker::close(&Fence::new(context), &member)).await;
+    }
     let images = client.send(image::list(NAME)).await?.into_iter();
     let profiles = client.send(profile::names(NAME)).await?.into_iter();
     let bridges = crate::observe::networks::complete(cluster)
         .await?
         .into_iter();
     let rest = Leftovers {
-        instances: instances
-            .filter(|one| one.project == NAME)
-            .map(|one| one.name)
-            .collect(),
+        instances: own.into_iter().map(|one| one.name).collect(),
+        firewalls: Vec::new(),
         volumes: Vec::new(),
         images: images.map(|one| one.fingerprint).collect(),
         bridges: bridges

@@ -6,7 +6,9 @@ use std::net::SocketAddrV4;
 use domain_fleet::facts::Facts;
 use domain_fleet::observation::Link;
 use domain_fleet::report::{Finding, Report};
+use domain_fleet::store::Fleet;
 use domain_spec::app::device::is_true;
+use domain_workloads::networking::docker;
 use domain_workloads::service::bridge::FIREWALL_ADVICE;
 
 use super::Observation;
@@ -44,7 +46,7 @@ impl SilentEndpoint {
     }
 }
 
-pub(super) fn check(observation: &Observation, facts: &Facts, report: &mut Report) {
+pub(super) fn check(observation: &Observation, fleet: &Fleet, facts: &Facts, report: &mut Report) {
     let devices = facts.profiles.get("default").into_iter().flatten();
     let default = devices
         .filter_map(|(name, device)| Some(Link::of(name, device)?.network))
@@ -78,15 +80,29 @@ pub(super) fn check(observation: &Observation, facts: &Facts, report: &mut Repor
     for (app, silent) in &observation.silent_endpoints {
         report.problems.push(Finding::new(
             format!("App {app} doesn't answer at {}", silent.endpoint),
-            silent.advice(),
+            docker_advice(observation, fleet, facts)
+                .filter(|_| !silent.is_refused)
+                .unwrap_or_else(|| silent.advice()),
         ));
     }
-    // Until the first app exists, no connection can reveal that Docker's firewall drops forwarded packets, so warn in
-    // advance.
-    if facts.networks.contains_key("docker0") && facts.instances.is_empty() {
-        report.notes.push(Finding::new(
-            "Docker runs beside Incus",
-            format!("Apps need forwarded packets. {FIREWALL_ADVICE}"),
-        ));
+}
+
+/// Returns the cure if the server has Docker, and neither a start hook nor an agent has opened its firewall.
+fn docker_advice(observation: &Observation, fleet: &Fleet, facts: &Facts) -> Option<String> {
+    if !facts.networks.contains_key(docker::BRIDGE) || observation.opens_docker {
+        return None;
     }
+    let cure = if facts.forbids_low_level() {
+        format!(
+            "The project forbids the start hook that opens it. Run `incus project set {} restricted.containers.lowlevel=allow`. The next generation of an app then has the hook.",
+            facts.project
+        )
+    } else if fleet.agent().is_none() {
+        "No workload has the start hook that opens it. Add an app with `type = \"agent\"`, which opens it without restarting an app.".to_owned()
+    } else {
+        return None;
+    };
+    Some(format!(
+        "Docker's firewall probably drops the connection. {cure}"
+    ))
 }

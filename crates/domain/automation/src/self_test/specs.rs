@@ -30,7 +30,12 @@ const PORT: u16 = 8080;
 /// Returns the command that downloads a server's page. The page spans many packets, so a wrong MTU makes the download
 /// fail.
 pub fn download(host: &str) -> String {
-    format!("test \"$(timeout 8 wget -q -O - http://{host}:{PORT}/ | tail -n 1)\" = 20000")
+    download_from(host, PORT)
+}
+
+/// Like [`download`], from a published port.
+pub fn download_from(host: &str, port: u16) -> String {
+    format!("test \"$(timeout 8 wget -q -O - http://{host}:{port}/ | tail -n 1)\" = 20000")
 }
 
 #[derive(Debug, Clone)]

@@ -42,6 +42,8 @@ pub struct Nics {
     /// Whether each start of the instance loads the hairpin rule, which lets instances on one bridge reach each other's
     /// services.
     pub loads_hairpin: bool,
+    /// Whether each start of the instance opens Docker's firewall.
+    pub opens_docker: bool,
 }
 
 /// A NIC that may be attached to a bridge.
@@ -104,6 +106,8 @@ impl Nics {
         let check_proxy = devices
             .get(marks::CHECK_DEVICE)
             .and_then(|device| device.get("listen"));
+        let hooks = config.get(raw_lxc::KEY).map_or("", String::as_str);
+        let has_hook = |mark: Mark| hooks.lines().any(|line| mark.is_on(line));
         let mut nics = Self {
             check_port: check_proxy.and_then(|listen| listen.rsplit(':').next()?.parse().ok()),
             has_lan: !is_vm && devices.contains_key(LAN_DEVICE),
@@ -112,9 +116,8 @@ impl Nics {
                 .and_then(|text| text.parse().ok()),
             private_addresses: devices.values().filter_map(private_address).collect(),
             attachment: Attachment::of(config),
-            loads_hairpin: config
-                .get(raw_lxc::KEY)
-                .is_some_and(|text| text.lines().any(|line| Mark::HAIRPIN.is_on(line))),
+            loads_hairpin: has_hook(Mark::HAIRPIN),
+            opens_docker: has_hook(Mark::DOCKER),
             ..Self::default()
         };
         for (device, settings) in devices {

@@ -12,7 +12,7 @@ use domain_spec::app::{AppSpec, AppType, Kind};
 use domain_spec::hook::{Event, Hook, Script};
 
 use super::{Rendered, Target, autostart, hosts};
-use crate::networking::hairpin;
+use crate::networking::{docker, hairpin};
 
 /// The `raw.lxc` lines of an app with `network_of`. Only the app that owns the network namespace may mount its sysfs,
 /// set its sysctls and run DHCP. An empty value clears what Incus has set.
@@ -24,6 +24,18 @@ fn cards(rendered: &Rendered, target: &Target) -> Devices {
     all.extend(rendered.devices.clone());
     all.retain(|_, device| device.get("type").is_some_and(|kind| kind == "nic"));
     all
+}
+
+/// Returns the networks of the cards that may be on a bridge.
+fn networks(rendered: &Rendered, target: &Target) -> BTreeSet<String> {
+    let cards = cards(rendered, target).into_iter();
+    cards
+        .filter_map(|(name, card)| Some(Link::of(&name, &card)?.network))
+        .collect()
+}
+
+fn has_hooks(spec: &AppSpec, target: &Target) -> bool {
+    !target.forbids_low_level && spec.workload.kind != Kind::Vm && spec.r#type != AppType::Agent
 }
 
 /// Removes the profiles' cards from an app with `lan` or `network_of`. An app on the LAN keeps one of them, to reach
@@ -56,7 +68,7 @@ pub(super) fn replace_profile_cards(rendered: &mut Rendered, spec: &AppSpec, tar
 }
 
 pub(super) fn render(rendered: &mut Rendered, spec: &AppSpec, target: &Target) {
-    if target.forbids_low_level || spec.workload.kind == Kind::Vm || spec.r#type == AppType::Agent {
+    if !has_hooks(spec, target) {
         return;
     }
     if let Some(app) = &spec.networking.network_of {
@@ -75,20 +87,22 @@ pub(super) fn render(rendered: &mut Rendered, spec: &AppSpec, target: &Target) {
             .entry("boot.stop.priority".to_owned())
             .or_insert("100".to_owned());
     }
-    let links = cards(rendered, target)
-        .into_iter()
-        .filter_map(|(name, card)| Link::of(&name, &card));
-    let bridges = BTreeSet::from_iter(
-        links
-            .map(|link| link.network)
-            .filter(|name| target.dhcp_bridges.contains(name)),
-    );
+    let bridges = &networks(rendered, target) & &target.dhcp_bridges;
     let resolver = (spec.image.is_oci() && hosts::is_managed(spec, target)).then(|| {
         Hook::new(Event::StartHost)
             .run(Script::ENTER_NETWORK_FOLDER)
             .run(Script::OWN_RESOLVER)
     });
     for hook in hairpin::hook(&bridges).into_iter().chain(resolver) {
+        rendered.append_raw_lxc(target, &hook.to_string());
+    }
+}
+
+/// Adds the hook that opens Docker's firewall. Call it once the workload has all its cards.
+pub(super) fn open_docker(rendered: &mut Rendered, spec: &AppSpec, target: &Target) {
+    let networks = networks(rendered, target);
+    if has_hooks(spec, target) && !networks.is_empty() {
+        let hook = docker::opening(&networks, &target.dhcp_bridges);
         rendered.append_raw_lxc(target, &hook.to_string());
     }
 }

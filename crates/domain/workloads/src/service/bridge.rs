@@ -17,8 +17,8 @@ use domain_spec::value::subnet::Subnet;
 use crate::stack::isolation;
 
 /// Tells the user how to open the firewall of a member.
-pub const FIREWALL_ADVICE: &str = "Docker, ufw and firewalld drop them unless you allow the traffic to and from the \
-    bridges of Incus. See \"Firewalls\" in the reference page \"Networking\".";
+pub const FIREWALL_ADVICE: &str = "Firewalls such as ufw and firewalld drop them unless you allow the traffic to and \
+    from the bridges of Incus. See \"Firewalls\" in the reference page \"Networking\".";
 
 /// Returns the config of an app's own bridge, which replaces the bridge of `nic`. `shared` is the config of the
 /// replaced bridge. Returns `None` if the switch would drop an address or a rule that the user has set.

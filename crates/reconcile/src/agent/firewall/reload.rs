@@ -17,7 +17,7 @@ use crate::context::Context;
 use crate::context::deadline::Deadline;
 use crate::error::{Error, ignore_not_found};
 use crate::network_lease::patch;
-use crate::networking::hooks;
+use crate::networking::{docker, hooks};
 use crate::observe::facts::server_info;
 use crate::service::on;
 use crate::store::history;
@@ -42,8 +42,21 @@ pub async fn set_hook(
 
 /// Reloads the nftables tables for private networks and for hairpin connections.
 pub async fn tables(cluster: &Cluster, own: &Workload) -> Result<(), Error> {
+    hooks::reload(&context(cluster), &own.member).await
+}
+
+/// Opens Docker's firewall for `networks` and for our own bridges. Returns whether the member has Docker.
+pub async fn open_docker(
+    cluster: &Cluster,
+    own: &Workload,
+    networks: &BTreeSet<String>,
+) -> Result<bool, Error> {
+    docker::open(&context(cluster), &own.member, networks).await
+}
+
+fn context(cluster: &Cluster) -> Context {
     let deadline = Deadline::new(CancellationToken::new(), Duration::from_secs(300));
-    hooks::reload(&Context::new(cluster, &deadline), &own.member).await
+    Context::new(cluster, &deadline)
 }
 
 /// Makes Incus reload the firewall rules of the member's bridges, and the NIC filters of `workloads`.

@@ -12,6 +12,12 @@ use domain_spec::app::device::is_true;
 use domain_spec::bridge_name;
 use domain_spec::value::subnet::Subnet;
 
+/// The port of traceroute.
+pub const PORT: u16 = 33434;
+
+const DESTINATION_UNREACHABLE: u8 = 3;
+const TIME_EXCEEDED: u8 = 11;
+
 const HOST_UNREACHABLE: u8 = 1;
 const PROHIBITED: u8 = 13;
 
@@ -61,6 +67,17 @@ impl Subnets {
         })
     }
 
+    /// Returns two probes that the member routes back into the agents' bridge. A firewall decides about the first. The
+    /// second expires before that, so its answer shows that nothing else has lost the first.
+    pub fn forwarding_probes(&self, bridge: &str) -> Option<[Probe; 2]> {
+        let own = self.bridge(bridge)?;
+        Some([Subject::Forwarding, Subject::Expiry].map(|subject| Probe {
+            subject,
+            from: own,
+            to: own,
+        }))
+    }
+
     /// Returns the probe from the agents' bridge to the LAN. It has to target the LAN, because Incus 7 applies no NAT
     /// between its own bridges.
     pub fn nat_probe(&self, from: &str) -> Option<Probe> {
@@ -79,6 +96,8 @@ impl Subnets {
 enum Subject {
     Isolation,
     Nat,
+    Forwarding,
+    Expiry,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -93,25 +112,45 @@ impl Probe {
         self.to.network
     }
 
+    /// Returns the gateway and the IP packet of a probe to the sender's own subnet, which no socket would send to the
+    /// gateway. The kernel fills in the source and the checksum.
+    pub fn detour(self) -> Option<(Ipv4Addr, Vec<u8>)> {
+        const UDP: u8 = 17;
+        let hops = match self.subject {
+            Subject::Isolation | Subject::Nat => return None,
+            Subject::Forwarding => 64,
+            Subject::Expiry => 1,
+        };
+        let header = [0x45, 0, 0, 28, 0, 0, 0, 0, hops, UDP, 0, 0, 0, 0, 0, 0];
+        let (to, port) = (self.destination().octets(), PORT.to_be_bytes());
+        let packet = [&header[..], &to, &port, &port, &[0, 8, 0, 0]].concat();
+        Some((self.from.address, packet))
+    }
+
     /// Infers the state of the rules from an ICMP packet, including its IP header. Returns `None` unless the packet is
     /// the member's reply to this probe.
     pub fn judge(self, packet: &[u8]) -> Option<Rules> {
-        const DESTINATION_UNREACHABLE: u8 = 3;
         const SOURCE: usize = 12;
         const QUOTED_DESTINATION: usize = 8 + 16;
         let address =
             |bytes: &[u8], at: usize| Some(Ipv4Addr::from(*bytes.get(at..)?.first_chunk::<4>()?));
         let icmp = packet.get(usize::from(packet.first()? & 0xf) * 4..)?;
         let (sender, [kind, code]) = (address(packet, SOURCE)?, *icmp.first_chunk::<2>()?);
-        let is_answer = kind == DESTINATION_UNREACHABLE
+        let expected = match self.subject {
+            Subject::Expiry => TIME_EXCEEDED,
+            _ => DESTINATION_UNREACHABLE,
+        };
+        let is_answer = kind == expected
             && address(icmp, QUOTED_DESTINATION)? == self.destination()
             && [self.from.address, self.to.address].contains(&sender);
         is_answer.then_some(match (self.subject, code) {
-            (Subject::Isolation, PROHIBITED) => Rules::Loaded,
+            (Subject::Isolation, PROHIBITED)
+            | (Subject::Forwarding, HOST_UNREACHABLE)
+            | (Subject::Expiry, _) => Rules::Loaded,
             // The kernel replies from its address nearest to the probe's source. A reply from the LAN address therefore
             // shows that NAT rewrote the source.
             (Subject::Nat, HOST_UNREACHABLE) if sender == self.to.address => Rules::Loaded,
-            (_, HOST_UNREACHABLE) => Rules::Missing,
+            (Subject::Forwarding, _) | (_, HOST_UNREACHABLE) => Rules::Missing,
             _ => Rules::Unknown,
         })
     }

@@ -1,4 +1,5 @@
-//! Reports members that have lost their firewall rules, and members whose stack isolation no agent has checked.
+//! Reports members that have lost their firewall rules, members whose firewall blocks our bridges, and members whose
+//! stack isolation no agent has checked.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +7,10 @@ use domain_fleet::health::firewall::Rules;
 use domain_fleet::report::object::Object;
 use domain_fleet::report::{Finding, Report};
 use domain_fleet::view::FleetView;
+use domain_spec::bridge_name;
+use domain_workloads::service::bridge::FIREWALL_ADVICE;
 
+use super::docker::networks;
 use super::probe::isolated_workloads;
 
 const CAUSE: &str = "a program has flushed nftables, as a reload of the service `nftables` does";
@@ -38,8 +42,20 @@ pub(crate) fn add_published(report: &mut Report, view: &FleetView<'_>, only: Opt
                     .any(|one| one.member == *member)
             })
         };
-        if firewall.incus == Rules::Missing && only.is_none_or(|only| only.iter().any(is_here)) {
-            let machine = machine(member.as_deref());
+        if only.is_some_and(|only| !only.iter().any(is_here)) {
+            continue;
+        }
+        let machine = machine(member.as_deref());
+        if firewall.bridges == Rules::Missing
+            && networks(view, member)
+                .iter()
+                .any(|name| bridge_name::is_ours(name))
+        {
+            report
+                .problems
+                .push(blocked(machine).about(Object::Agent(one.agent.clone())));
+        }
+        if firewall.incus == Rules::Missing {
             report.problems.push(Finding {
                 reason: Some(CAUSE.to_owned()),
                 ..Finding::new(
@@ -50,6 +66,15 @@ pub(crate) fn add_published(report: &mut Report, view: &FleetView<'_>, only: Opt
             });
         }
     }
+}
+
+fn blocked(machine: &str) -> Finding {
+    Finding::new(
+        format!("A firewall on {machine} blocks the bridges `homelab-…`"),
+        format!(
+            "Private networks, isolated stacks and addresses of services need forwarded packets. {FIREWALL_ADVICE}"
+        ),
+    )
 }
 
 fn open_app(app: &str, machine: &str) -> Finding {

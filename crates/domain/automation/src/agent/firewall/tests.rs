@@ -20,7 +20,11 @@ fn times_of(repair: Repair, isolation: Rules, incus: Rules) -> Vec<u64> {
     let mut repairs = Repairs::default();
     let is_due = |second: &u64| {
         repairs.next(
-            Firewall { isolation, incus },
+            Firewall {
+                isolation,
+                incus,
+                ..Firewall::default()
+            },
             true,
             Duration::from_secs(*second),
         ) == Some(repair)
@@ -48,7 +52,11 @@ fn after_a_flush_the_isolation_comes_first() {
     ] {
         let mut repairs = Repairs::default();
         let mut next = |isolation, incus| {
-            let found = Firewall { isolation, incus };
+            let found = Firewall {
+                isolation,
+                incus,
+                ..Firewall::default()
+            };
             repairs.observe(found);
             repairs.next(found, may_restart, Duration::ZERO)
         };
@@ -76,6 +84,7 @@ fn the_code_and_the_sender_of_an_answer_show_the_rules() {
         subnets.isolation_probe("agents", "stack"),
     ]
     .map(|one| one.expect("a probe"));
+    let [forwarded, _] = subnets.forwarding_probes("agents").expect("probes");
     for (probe, sender, code, target, expected) in [
         (nat, 2, 1, 2, Some(Loaded)),
         (nat, 1, 1, 2, Some(Missing)),
@@ -85,6 +94,9 @@ fn the_code_and_the_sender_of_an_answer_show_the_rules() {
         (isolation, 1, 1, 3, Some(Missing)),
         (isolation, 3, 1, 3, Some(Missing)),
         (isolation, 9, 1, 3, None),
+        (forwarded, 1, 1, 1, Some(Loaded)),
+        (forwarded, 1, 13, 1, Some(Missing)),
+        (forwarded, 1, 1, 2, None),
     ] {
         let parts: [&[u8]; 6] = [
             &[0x45],

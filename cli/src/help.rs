@@ -11,7 +11,7 @@ const WIDTH: usize = 100;
 const GROUPS: [(&str, &str); 7] = [
     (
         "Set up",
-        "init migrate convert key secret doctor completion",
+        "init migrate convert key secret imports doctor completion",
     ),
     ("Watch", "status ps logs history"),
     (
@@ -47,6 +47,7 @@ const EXAMPLES: &[&str] = &[
     "key new",
     "secret generate db_password",
     "secret list",
+    "imports",
     "doctor",
     "doctor --try",
     "completion bash",

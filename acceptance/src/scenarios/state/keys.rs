@@ -12,7 +12,7 @@ use crate::lab::Lab;
 use crate::observer::Observer;
 use crate::scenario::Context;
 use crate::scenarios::adoption::InstanceSnapshot;
-use crate::scenarios::exec_in;
+use crate::scenarios::{endpoint, exec_in};
 use crate::workspace::Workspace;
 
 const WRONG_KEY: &str = "decryption failed";
@@ -39,7 +39,7 @@ pub(super) fn change_and_lose(context: &Context) -> Result<()> {
     follow(&laptop, "With a backup")?.says("No changes.")?;
 
     start_again(&mut laptop, &backend, "homelab_3")?;
-    import(&mut laptop, &observer)?;
+    import(context, &mut laptop, &observer)?;
 
     ensure!(backend.stored()? == lost, "the old state has changed");
     let now = instance_names(&observer)?;
@@ -101,12 +101,19 @@ fn start_again(laptop: &mut Workspace, backend: &Backend, place: &str) -> Result
     follow(laptop, "After the key or the state is lost").map(drop)
 }
 
-fn import(laptop: &mut Workspace, observer: &Observer) -> Result<()> {
+fn import(context: &Context, laptop: &mut Workspace, observer: &Observer) -> Result<()> {
     let trusted = metrics_certificates(observer)?;
     // Bring the pins back, which are the members' addresses.
     fs::remove_file(laptop.folder().join(NO_PINS))?;
     laptop.set("TF_VAR_password", "the-password-is-lost-too");
-    laptop.write("imports.tf", &guide::block("Without a backup", "hcl")?)?;
+    let command = format!(
+        "homelabctl() {{ HOMELAB_ENDPOINTS={} '{}' \"$@\" --tofu '{}'; }}\n{}",
+        endpoint(observer.socket()),
+        context.programs.homelabctl()?.display(),
+        context.programs.tofu.display(),
+        guide::block("Without a backup", "sh")?
+    );
+    laptop.shell(&command)?.succeeded()?;
     // The plan adds two networks, two machines and two seeds.
     laptop
         .expect_changes()?

@@ -24,7 +24,7 @@ pub(crate) async fn check(
     (exists && !session.in_state.has(&unit)).then(|| {
         Diagnostic::warning("The plan creates what exists already").detail(format!(
             "The fleet has the {unit}, and this resource isn't in the state. If you have renamed the resource, a `moved` \
-             block keeps it running. If the state is elsewhere, the apply refuses the create: bring your state to this computer, or run `tofu import ADDRESS {name}`."
+             block keeps it running. If the state is elsewhere, the apply refuses the create: bring your state to this computer, or run `homelabctl imports`."
         ))
     })
 }

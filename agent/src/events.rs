@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use domain_automation::agent::event::AgentEvent;
 use domain_fleet::store::entry::{Kind, RevisionName};
 use domain_fleet::store::fence::FenceRecord;
 use domain_fleet::store::hold::Hold;
@@ -24,48 +25,6 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 /// The capacity of the event queue. While the queue is full, the agent stops reading the stream.
 const BACKLOG: usize = 1024;
-
-/// An Incus event that the agent reacts to. The agent ignores changes to rollout records, heartbeats and status
-/// entries, because otherwise its own writes would trigger a pass.
-#[derive(Debug)]
-pub(crate) enum AgentEvent {
-    /// An instance has stopped. `by` is the client that requested the stop.
-    Stopped {
-        instance: String,
-        by: Option<String>,
-    },
-    /// An instance has started on `member`.
-    Started {
-        instance: String,
-        member: String,
-    },
-    Deleted(String),
-    /// An instance on `member` was frozen or unfrozen.
-    Frozen {
-        member: String,
-    },
-    /// An instance on `member` was changed.
-    Updated {
-        instance: String,
-        member: String,
-    },
-    /// An app has a new revision.
-    Published(String),
-    /// Another declaration or a hold has changed, or an instance was renamed, restored or migrated.
-    Changed,
-    /// The record of a unit's copies and backups has changed. This is the unit's key.
-    Data(String),
-    /// A cluster member has changed, or the lead record, which names the acting agent, has changed.
-    Role,
-    /// A network forward on `member` has changed.
-    Forward {
-        member: String,
-    },
-    /// A network was created, changed or deleted.
-    NetworkChanged,
-    /// Events may have been lost, or the server has become a cluster.
-    Gap,
-}
 
 /// The stream of Incus events. Dropping it closes the connection.
 pub(crate) struct Events {

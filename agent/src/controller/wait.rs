@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use domain_automation::agent::delays::Pause;
+use domain_automation::agent::event::AgentEvent;
 use domain_automation::agent::schedule::TaskKey;
 use reconcile::clock;
 use tokio::time::{Instant, sleep_until};
 
 use super::{Controller, DEBOUNCE};
-use crate::events::{AgentEvent, Events};
+use crate::events::Events;
 
 /// A pass follows this long after a workload on the agent's member has changed, so that its checks begin.
 const CHECK_DELAY: Duration = Duration::from_secs(3);
@@ -36,7 +37,8 @@ impl Controller<'_> {
                         }
                         _ => None,
                     };
-                    let soon = if self.is_recovering && self.can_wait(&event) { RECOVERY_DELAY } else { DEBOUNCE };
+                    let can_wait = self.is_recovering && event.can_wait(|member| self.is_own(member));
+                    let soon = if can_wait { RECOVERY_DELAY } else { DEBOUNCE };
                     self.handle(event).then_some(soon).or(later)
                 }
                 Some((key, version, action)) = self.tasks.next() => {
@@ -55,25 +57,6 @@ impl Controller<'_> {
             if let Some(delay) = delay {
                 until = until.min(Instant::now() + delay).max(earliest);
             }
-        }
-    }
-
-    /// Whether no app is down for longer if this agent sees the event late.
-    fn can_wait(&self, event: &AgentEvent) -> bool {
-        match event {
-            AgentEvent::Started { member, .. } | AgentEvent::Forward { member } => {
-                !self.is_own(member)
-            }
-            AgentEvent::Updated { .. }
-            | AgentEvent::Published(_)
-            | AgentEvent::Changed
-            | AgentEvent::Data(_) => true,
-            AgentEvent::Stopped { .. }
-            | AgentEvent::Deleted(_)
-            | AgentEvent::Frozen { .. }
-            | AgentEvent::Role
-            | AgentEvent::NetworkChanged
-            | AgentEvent::Gap => false,
         }
     }
 

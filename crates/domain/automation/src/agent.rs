@@ -6,6 +6,7 @@
 mod boot;
 pub mod delays;
 pub mod duties;
+pub mod event;
 pub mod firewall;
 mod jobs;
 mod members;

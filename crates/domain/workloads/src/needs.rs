@@ -9,7 +9,9 @@ use domain_fleet::moves::Phase;
 use domain_fleet::observation::{Observation, Probe, Status, Workload};
 use domain_fleet::store::{AppRecord, Fleet};
 use domain_fleet::view::FleetView;
-use domain_spec::app::{AppSpec, Check, Kind};
+use domain_spec::app::{AppSpec, Check};
+
+use crate::service::detour::can_check_from_inside;
 
 /// How long an app waits until a need runs, and how long it then waits until that need passes a check.
 pub const PATIENCE: Duration = Duration::from_secs(120);
@@ -49,16 +51,20 @@ pub fn running(observation: &Observation) -> impl Iterator<Item = &Workload> {
 
 /// The start times that one rollout has seen, by workload.
 #[derive(Debug, Default)]
-pub struct Starts(BTreeMap<String, BTreeSet<String>>);
+pub struct StartHistory(BTreeMap<String, BTreeSet<String>>);
 
-impl Starts {
-    /// Adds the starts in `observation`. Returns whether the apps that need this one may start: a workload has passed a
-    /// check, or has restarted twice. A workload that keeps exiting may depend on an app that starts after it.
-    pub fn is_up(&mut self, observation: &Observation, probes: &BTreeMap<String, Probe>) -> bool {
+impl StartHistory {
+    /// Adds the starts in `observation`.
+    pub fn record(&mut self, observation: &Observation) {
         for workload in observation.workloads.iter().filter(|one| one.ever_started) {
             let starts = self.0.entry(workload.name.clone()).or_default();
             starts.insert(workload.started_at.clone());
         }
+    }
+
+    /// Whether the apps that need this one may start: a workload has passed a check, or has restarted twice. A workload
+    /// that keeps exiting may depend on an app that starts after it.
+    pub fn allows_dependents(&self, probes: &BTreeMap<String, Probe>) -> bool {
         probes.values().any(|probe| *probe == Probe::Healthy)
             || self.0.values().any(|starts| starts.len() > 2)
     }
@@ -73,7 +79,7 @@ pub fn has_passed(workload: &Workload) -> bool {
 ///
 /// Otherwise only the need's own member surely reaches its ports. In a cluster it must then suffice that the need runs.
 pub fn check(spec: &AppSpec, observation: &Observation, has_port_forward: bool) -> (Check, bool) {
-    let is_inside = has_port_forward && spec.workload.kind == Kind::Container;
+    let is_inside = can_check_from_inside(spec, has_port_forward);
     match spec.effective_check() {
         Check::Http { .. } | Check::Tcp { .. } if !is_inside && observation.members.len() > 1 => {
             (Check::Running {}, false)

@@ -3,6 +3,7 @@
 pub mod bridge;
 pub mod check;
 pub mod check_proxy;
+pub mod detour;
 pub mod drain;
 pub mod pins;
 pub mod routes;

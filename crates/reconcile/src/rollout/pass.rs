@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use domain_fleet::observation::{Observation, ObservedVolume, Workload};
 use domain_spec::value::moment::Moment;
-use domain_workloads::needs::Starts;
+use domain_workloads::needs::StartHistory;
 use domain_workloads::rollout::memory::Memory;
 use domain_workloads::rollout::policy::{Limits, Policy, skipped_places};
 use domain_workloads::rollout::{Inputs, Next};
@@ -67,7 +67,7 @@ pub(super) struct Passes<'r, 'a> {
     suspend: suspend::SuspendDetector,
     tracker: Tracker,
     hosts: hosts::Hosts,
-    starts: Starts,
+    start_history: StartHistory,
     records: record::Attempts,
     addresses: Addresses,
     /// The cached volumes of the last pass. Set only if all workloads were running then, and no step has changed a
@@ -146,7 +146,7 @@ impl<'r, 'a> Passes<'r, 'a> {
             suspend: suspend::SuspendDetector::default(),
             tracker: Tracker::default(),
             hosts: hosts::Hosts::default(),
-            starts: Starts::default(),
+            start_history: StartHistory::default(),
             records: record::Attempts::default(),
             addresses: Addresses::new(),
             volumes: None,

@@ -9,10 +9,10 @@ use domain_fleet::facts::Facts;
 use domain_fleet::observation::network::{Network, ServiceState};
 use domain_fleet::observation::{Link, Nics, Observation, Status, Workload};
 use domain_spec::app::device::devices_of_profiles;
-use domain_spec::app::{AppSpec, Extension, Kind, Strategy};
+use domain_spec::app::{AppSpec, Strategy};
 use domain_spec::service::Transport;
 use domain_workloads::rollout::{Inputs, to_reach};
-use domain_workloads::service::check::ServiceContext;
+use domain_workloads::service::detour::{self, Detour};
 use domain_workloads::service::drain::Drain;
 use domain_workloads::service::routes::CHECK_PORTS;
 use incus::instance::{self, InstanceState};
@@ -39,10 +39,8 @@ pub(crate) struct Tracker {
     network: Option<Arc<Network>>,
     /// The state of each run (start to stop) of a workload, keyed by the workload's name and start time.
     runs: BTreeMap<(String, String), Run>,
-    /// The members whose workloads are checked through a temporary forward.
-    unrouted: BTreeSet<Option<String>>,
-    /// The members whose workloads Incus checks from inside, because this process has no route to them.
-    inside: BTreeSet<Option<String>>,
+    /// How checks reach the workloads to which this process has no route, by member.
+    detours: BTreeMap<Option<String>, Detour>,
 }
 
 /// One workload, from its start to its stop.
@@ -86,7 +84,7 @@ impl Tracker {
             return Ok(None);
         }
         let network = match &self.network {
-            Some(network) if !has_forwards && self.unrouted.is_empty() => Arc::clone(network),
+            Some(network) if !has_forwards && self.unrouted().is_empty() => Arc::clone(network),
             _ => Arc::clone(self.network.insert(network(cluster, listing).await?)),
         };
         let mut service_state = of_app(network, &cluster.project, &spec.name);
@@ -151,15 +149,22 @@ impl Tracker {
                     .await?;
             }
         }
-        service_state.unrouted.clone_from(&self.unrouted);
-        let has_forwards = has_forwards || !self.unrouted.is_empty();
+        service_state.unrouted = self.unrouted();
+        let has_forwards = has_forwards || !service_state.unrouted.is_empty();
         // Wait for a workload's DHCP lease only if a forward or a stack's hosts file needs the address.
         service_state.awaits_lease &= has_forwards || spec.stack.is_some() && keeps_address;
         Ok((has_forwards || keeps_address || drain_times.is_some()).then_some(service_state))
     }
 
     pub(crate) fn is_checked_from_inside(&self, workload: &Workload) -> bool {
-        self.inside.contains(&workload.member)
+        self.detours.get(&workload.member) == Some(&Detour::Inside)
+    }
+
+    /// Returns the members whose workloads are checked through a temporary forward.
+    fn unrouted(&self) -> BTreeSet<Option<String>> {
+        let detours = self.detours.iter();
+        let forwarded = detours.filter(|(_, detour)| **detour == Detour::Forward);
+        forwarded.map(|(member, _)| member.clone()).collect()
     }
 
     fn run(&mut self, workload: &Workload) -> &mut Run {
@@ -236,9 +241,7 @@ impl Tracker {
                 && !(has_tcp && has_open_connections(cluster, &workload.name).await)
     }
 
-    /// Chooses another route for the checks if this process can reach the workload's member, but not the workload. Incus
-    /// connects from inside if it can. Otherwise the checks use a temporary forward, unless other forwards or `proxy`
-    /// devices conflict with that.
+    /// Records a detour for the checks if this process can reach the workload's member, but not the workload.
     async fn test_route(
         &mut self,
         context: &Context,
@@ -258,8 +261,7 @@ impl Tracker {
             .nics
             .get(&workload.name)
             .is_some_and(Nics::is_checked_from_inside)
-            || self.unrouted.contains(&workload.member)
-            || self.is_checked_from_inside(workload)
+            || self.detours.contains_key(&workload.member)
             || self.run(workload).is_route_tested
         {
             return Ok(());
@@ -272,24 +274,9 @@ impl Tracker {
                     && has_route(context.dialer(), listen.address, *CHECK_PORTS.start()).await
             }
         };
-        let has_port_forward = facts
-            .server
-            .extensions
-            .contains(Extension::PORT_FORWARD.name);
-        if lacks_route && has_port_forward && spec.workload.kind == Kind::Container {
-            self.inside.insert(listen.member);
-        } else if lacks_route {
-            let site = ServiceContext {
-                facts,
-                network: &service_state.network,
-                observation,
-                owner: &service_state.owner,
-            };
-            if service_state.is_on_own_bridge(observation, &workload.name)
-                || site.allows_check_port(spec, &listen)
-            {
-                self.unrouted.insert(listen.member);
-            }
+        if lacks_route {
+            let detour = detour::choose(spec, workload, observation, facts, service_state);
+            self.detours.extend(detour.map(|one| (listen.member, one)));
         }
         self.run(workload).is_route_tested = true;
         Ok(())

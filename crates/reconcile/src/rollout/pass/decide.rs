@@ -27,7 +27,11 @@ impl Passes<'_, '_> {
                 .unwrap_or_default();
             self.update_memory(observation).await?;
             self.check_health(observation).await;
-            if self.starts.is_up(observation, &self.memory.health.probes) {
+            self.start_history.record(observation);
+            if self
+                .start_history
+                .allows_dependents(&self.memory.health.probes)
+            {
                 self.rollout.context.start_gate.report_up();
             }
             let reservations = cluster.process_wide::<Reservations>();

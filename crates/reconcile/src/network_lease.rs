@@ -9,8 +9,12 @@ pub(crate) mod removal;
 pub(crate) mod shutdown;
 
 use domain_fleet::store::network_lease::LeaseMember;
+use domain_fleet::unit::Unit;
+use domain_fleet::volume_config::Config;
 use domain_protection::network_lease::Step;
 use domain_protection::network_lease::guard::{self, Patch};
+use domain_spec::app::AppSpec;
+use domain_spec::app::device::Devices;
 use incus::instance::{self, Instance};
 
 use crate::cluster::Cluster;
@@ -28,17 +32,36 @@ pub async fn execute(cluster: &Cluster, step: &Step) -> Result<(), Error> {
         Step::Write(unit, epoch, record) => {
             store::holder::write(cluster, unit, *epoch, record).await
         }
-        Step::AddHook(workload) => patch(cluster, workload, |instance| {
-            let (config, devices) = (&instance.expanded_config, &instance.expanded_devices);
-            guard::for_workload(
-                &config.clone().unwrap_or_default(),
-                &devices.clone().unwrap_or_default(),
-            )
-        })
-        .await
-        .map(drop),
+        Step::AddHook(workload) => write_guard(cluster, workload, guard::for_workload).await,
         Step::RemoveHook(workload) => remove_hook(cluster, workload).await,
     }
+}
+
+/// Extends the guard of a workload that was edited in place to its new NICs. Call it before the workload starts.
+pub(crate) async fn extend_guard(
+    cluster: &Cluster,
+    spec: &AppSpec,
+    name: &str,
+) -> Result<(), Error> {
+    let fleet = store::read_fleet(cluster).await?;
+    if !fleet.needs_network_lease(&Unit::of(spec)) {
+        return Ok(());
+    }
+    write_guard(cluster, name, guard::after_edit).await
+}
+
+async fn write_guard(
+    cluster: &Cluster,
+    name: &str,
+    decide: fn(&Config, &Devices) -> Result<Patch, String>,
+) -> Result<(), Error> {
+    let change = |instance: &Instance| {
+        decide(
+            &instance.expanded_config.clone().unwrap_or_default(),
+            &instance.expanded_devices.clone().unwrap_or_default(),
+        )
+    };
+    patch(cluster, name, change).await.map(drop)
 }
 
 async fn remove_hook(cluster: &Cluster, name: &str) -> Result<(), Error> {

@@ -36,7 +36,7 @@ use crate::rollout::{failed_output, shared_network};
 use crate::volume::Location;
 use crate::volume::root_disk::machine;
 use crate::workload::{delete, stop};
-use crate::{clock, logs, networking, service, stack_app, store};
+use crate::{clock, logs, network_lease, networking, service, stack_app, store};
 
 pub(crate) use files::write as write_files;
 use owners::Owners;
@@ -275,8 +275,16 @@ impl Template<'_> {
         .await
     }
 
-    /// Starts a workload. Before that, writes its hosts file, and sets the owners of its volumes.
+    /// Starts a workload. Before that, guards its new NICs, writes its hosts file, and sets the owners of its volumes.
     async fn prepare_and_start(&self, name: &str, volumes: &[AttachedVolume]) -> Result<(), Error> {
+        if self.spec.keeps_root_disk() {
+            Box::pin(network_lease::extend_guard(
+                self.fence.cluster(),
+                self.spec,
+                name,
+            ))
+            .await?;
+        }
         let in_stack = stack_app::before_start(&self.fence, self.spec, self.render, name);
         let _stack_lock = Box::pin(in_stack).await?;
         let owners = Owners {

@@ -83,6 +83,15 @@ pub fn for_workload(config: &BTreeMap<String, String>, devices: &Devices) -> Res
     })
 }
 
+/// Returns the change that extends the guard of an edited workload to its present NICs. A failover still counts on that
+/// guard, because the workload keeps its name. A workload without a guard gets none.
+pub fn after_edit(config: &BTreeMap<String, String>, devices: &Devices) -> Result<Patch, String> {
+    match marks::guarded(config) {
+        Some(_) => for_workload(config, devices),
+        None => Ok(Patch::default()),
+    }
+}
+
 /// Returns the change that adds an agent's start hook, which loads the tables and creates the agent's [`folder`]. That
 /// hook always succeeds. `bridge` is the one through which the agents reach the network.
 pub fn for_agent(
@@ -187,6 +196,22 @@ mod tests {
             guarded(&map(&[("raw.lxc", &earlier)])),
             guarded(&patch.config)
         );
+    }
+
+    #[test]
+    fn an_edit_extends_a_guard_and_adds_none() {
+        let nic = [("type", "nic"), ("network", "br0")];
+        let mut config = map(&[
+            ("volatile.eth0.hwaddr", "10:66:6a:00:00:01"),
+            ("volatile.eth1.hwaddr", "10:66:6a:00:00:02"),
+        ]);
+        let devices = ["eth0", "eth1"].map(|name| (name.to_owned(), map(&nic)));
+        let devices = Devices::from(devices);
+        assert_eq!(after_edit(&config, &devices), Ok(Patch::default()));
+        config.extend(guard("", &nic).expect("a patch").config);
+        let patch = after_edit(&config, &devices).expect("a patch");
+        assert_eq!(guarded(&patch.config).map(|macs| macs.len()), Some(2));
+        assert_eq!(patch.devices["eth1"][MAC_FILTERING], "true");
     }
 
     #[test]

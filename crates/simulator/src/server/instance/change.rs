@@ -91,6 +91,8 @@ pub(in super::super) fn put(incus: &Arc<Incus>, of: &Key, call: &Call) -> Handle
             instance.profiles = put.profiles;
             instance.description = put.description;
         });
+        // Incus gives a new NIC its MAC address at once, also in a stopped instance.
+        incus.state().change(&of, Instance::choose_hwaddrs);
         send_event(&incus, "instance-updated", &of);
         Ok(Value::Null)
     };

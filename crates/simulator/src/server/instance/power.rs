@@ -244,7 +244,7 @@ impl Instance {
     }
 
     /// Gives each NIC without a MAC address one that it keeps.
-    fn choose_hwaddrs(&mut self) {
+    pub(super) fn choose_hwaddrs(&mut self) {
         for (name, device) in &self.expanded.1 {
             if device.get("type").is_some_and(|kind| kind == "nic")
                 && !device.contains_key("hwaddr")

@@ -1,5 +1,7 @@
 //! Tests how guards begin and end, and that the app keeps its network meanwhile.
 
+use domain_fleet::observation::marks;
+use domain_spec::app::root_disk::RootDisk;
 use domain_spec::protection::Failover;
 use tokio::join;
 
@@ -127,5 +129,29 @@ fn the_record_of_a_destroyed_app_covers_no_successor_although_its_agent_is_stopp
         site.power("agent-m1-g0", "stop").await;
         site.destroy("db").await.expect("no app");
         assert_eq!(site.fleet().await.holders[&db()].1.workloads, [].into());
+    });
+}
+
+#[test]
+fn a_nic_that_an_edit_in_place_adds_is_guarded_from_its_first_start() {
+    play(async {
+        let site = with_agents().await;
+        let mut machine = declared("v1", Failover::Auto);
+        machine.root_disk = Some(RootDisk::default());
+        site.apply(&machine).await.expect("a machine");
+        site.expect_armed().await;
+        site.control.add_bare_bridge("second");
+        let nic = [("type", "nic"), ("network", "second")];
+        let nic = nic.map(|(key, value)| (key.to_owned(), value.to_owned()));
+        let devices = &mut machine.workload.devices;
+        devices.insert("eth1".to_owned(), nic.into());
+        site.apply(&machine).await.expect("a second NIC");
+        let mut running = site.control.live_instances("m1").into_iter();
+        let started = running.find(|one| one.name == "db-g0").expect("db");
+        let guarded = marks::guarded(&[("raw.lxc".to_owned(), started.raw_lxc)].into());
+        assert_eq!(guarded.map(|macs| macs.len()), Some(2));
+        site.expect_serving(&["m1"], 10).await;
+        site.expect_armed().await;
+        site.keep_serving(&["m1"], 30).await;
     });
 }

@@ -12,13 +12,12 @@ mod destroy;
 mod moves;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
-use domain_fleet::store::Fleet;
 use domain_fleet::store::entry::{Applied, Entry, Executor, Kind, RevisionName};
 use domain_fleet::store::rollout_record::RolloutRecord;
 use domain_fleet::unit::Unit;
 use domain_fleet::{operation, volume_config};
+use domain_protection::lost;
 use domain_protection::moves::pin::stack_with_member_of_data;
 use domain_spec::app::VolumeClass;
 use domain_spec::app::secret::SecretMap;
@@ -40,7 +39,7 @@ use crate::networking::isolation;
 use crate::observe::facts;
 use crate::protection::lifecycle;
 use crate::rollout::reservation::Reservations;
-use crate::snapshot::stacks;
+use crate::snapshot::{Snapshot, stacks};
 use crate::stack_app::location;
 use crate::volume::{self, Location, guard};
 use crate::{clock, snapshot, store};
@@ -133,8 +132,11 @@ pub fn apply<'a>(
                 () = deadline.expired() => return Err(StackError::Ended),
                 prepared = prepared => prepared,
             };
-            let (spec, entry, fleet) = prepared?;
-            let unit = Unit::Stack(spec.name.clone());
+            let (spec, entry, seen) = prepared?;
+            let (unit, fleet) = (Unit::Stack(spec.name.clone()), seen.fleet);
+            if !lost::volumes(&fleet, &unit, &seen.stored_volumes).is_empty() {
+                Box::pin(lifecycle::before_empty_start(context, &unit)).await?;
+            }
             if spec.isolated {
                 retry_transient(|| Box::pin(isolation::create_bridge(cluster, &spec.name))).await?;
             }
@@ -175,7 +177,7 @@ pub fn apply<'a>(
 async fn prepare(
     cluster: &Cluster,
     wanted: &Wanted,
-) -> Result<(StackSpec, Entry<StackSpec>, Arc<Fleet>), StackError> {
+) -> Result<(StackSpec, Entry<StackSpec>, Snapshot), StackError> {
     let (declared, name) = (&wanted.spec, &wanted.spec.name);
     cluster.server().await?;
     let read = || async {
@@ -252,7 +254,7 @@ async fn prepare(
         deleted: None,
         resume_info: None,
     };
-    Ok((spec, entry, Arc::clone(&snapshot.fleet)))
+    Ok((spec, entry, snapshot))
 }
 
 /// Creates and updates the shared volumes. It reads them first, so it is safe to retry after a lost response.

@@ -141,6 +141,7 @@ impl Catalog {
         // damaged too.
         let is_useful = |point: &&Point| match point.kind {
             PointKind::Copy => is_lost,
+            _ if point.is_incomplete => false,
             _ => self
                 .site
                 .fleet

@@ -30,7 +30,7 @@ pub(crate) fn unrepaired(site: &Site) -> Option<&Point> {
     // Skip snapshots that a restore has moved to rescue volumes. Those have a `set`.
     broken
         .filter_map(|(app, _)| snapshots(&site.fleet, app).pop())
-        .filter(|point| point.set.is_none())
+        .filter(|point| point.set.is_none() && !point.is_incomplete)
         .min_by_key(|point| point.at)
 }
 
@@ -48,7 +48,8 @@ pub fn way_back(spec: &AppSpec, fleet: &Fleet) -> Option<String> {
     let point = snapshots(fleet, &spec.name)
         .pop()
         .filter(|_| !is_changing)
-        .or(latest)?;
+        .or(latest)
+        .filter(|point| !point.is_incomplete)?;
     Some(format!(
         "If the upgrade has damaged the data, run `homelabctl restore {} {}`.",
         unit.argument(),

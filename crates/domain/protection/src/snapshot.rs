@@ -47,6 +47,8 @@ pub fn new_point(
         snapshot: Some(format!("{}{}", prefix(kind), at.0)),
         volumes: volumes.iter().map(Source::from).collect(),
         images: site.fleet.images_of(unit),
+        is_incomplete: kind == PointKind::Upgrade
+            && !crate::lost::volumes(&site.fleet, unit, &site.volumes).is_empty(),
         ..Point::new(at.0.to_string(), kind, at)
     }
 }

@@ -99,6 +99,10 @@ pub(super) async fn publish(
         // A start has no plan that warns about a lost volume, so refuse to replace one with an empty volume.
         prepared.on_loss = OnLoss::Refuse;
     }
+    if prepared.on_loss == OnLoss::CreateEmpty {
+        let unit = prepared.fleet.unit_of(&wanted.spec.name);
+        Box::pin(lifecycle::before_empty_start(context, &unit)).await?;
+    }
     if stopped.is_some() {
         (prepared.bridge, prepared.relocations, prepared.is_for_agent) = Default::default();
     } else if !wanted.is_new {

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use domain_fleet::data::DataRecord;
 use domain_fleet::data::backup::{BackupSecrets, SecretsVersion};
 use domain_fleet::data::point::PointKind;
 use domain_fleet::facts::Facts;
@@ -182,6 +183,11 @@ pub(crate) async fn on_loss(
             lost::OnLoss::Refuse
         },
     )
+}
+
+/// Marks the snapshots of `unit` as incomplete. Call it before a lost volume is created again, which hides the loss.
+pub(crate) async fn before_empty_start(context: &Context, unit: &Unit) -> Result<(), Error> {
+    record::update(context, unit, DataRecord::note_lost_volume).await
 }
 
 /// Retires the copies of the `deleted` live volumes. If the destroy has ended the whole unit, also deletes the secrets

@@ -8,6 +8,7 @@ use domain_fleet::report::object::Object;
 use domain_fleet::report::{Finding, Report, in_seconds};
 use domain_fleet::store::Fleet;
 use domain_fleet::store::entry::Kind;
+use domain_fleet::store::failed_upgrades::before_upgrade;
 use domain_fleet::store::history::{Author, Event, EventKind};
 use domain_fleet::store::unreadable::Blocked;
 use domain_fleet::view::FleetView;
@@ -129,10 +130,11 @@ pub fn way_back(spec: &JobSpec, fleet: &Fleet) -> Option<String> {
     fleet
         .protection(&unit)
         .filter(|one| !one.declines_snapshots())?;
-    let point = fleet.data_of(&unit)?.before_upgrade.as_ref()?;
+    let point = before_upgrade(fleet.data_of(&unit)?).filter(|point| !point.is_incomplete)?;
     Some(format!(
-        "If the job has damaged the data, run `homelabctl restore {} {point}`.",
-        unit.argument()
+        "If the job has damaged the data, run `homelabctl restore {} {}`.",
+        unit.argument(),
+        point.id
     ))
 }
 

@@ -73,6 +73,9 @@ pub struct Point {
     /// Whether this is a copy that may have been interrupted.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub may_be_torn: bool,
+    /// Whether this snapshot lacks a volume that was lost. Only the user's choice restores it.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub is_incomplete: bool,
     /// The time from which the volume collector may delete the volumes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires: Option<Moment>,
@@ -97,6 +100,7 @@ impl Point {
             is_from_outage: false,
             is_retired: false,
             may_be_torn: false,
+            is_incomplete: false,
             expires: None,
             unknown: UnknownFields::new(),
         }

@@ -36,6 +36,13 @@ impl DataRecord {
         self.add_point(point, KEPT_UPGRADES, &kept);
     }
 
+    /// Records that a live volume is lost, and with it its part of each snapshot before an upgrade.
+    pub fn note_lost_volume(&mut self) {
+        for point in &mut self.points {
+            point.is_incomplete |= point.kind == PointKind::Upgrade && point.set.is_none();
+        }
+    }
+
     /// Records that these snapshots stayed on the old volumes after a move. Those volumes have the id `set` in their
     /// names.
     pub fn note_snapshots_in(&mut self, set: Option<&str>, snapshots: &[String]) {

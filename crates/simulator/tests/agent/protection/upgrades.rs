@@ -3,7 +3,10 @@
 use domain_fleet::data::point::PointKind;
 use domain_fleet::unit::Unit;
 use domain_spec::app::AppType::GenericExclusive;
+use domain_spec::app::Volume;
+use reconcile::protection::catalog;
 use reconcile::store;
+use serde_json::Value;
 use simulator::server::Driver;
 use tokio::time::sleep;
 
@@ -118,4 +121,61 @@ async fn the_lock_of_a_move_gives_no_app_back_to_its_old_stack() {
         .await
         .expect("a lock");
     assert_eq!(read().await.apps_of("feeds").count(), 0);
+}
+
+impl Site {
+    /// Deletes the workload of `db`, and a volume.
+    async fn lose(&self, volume: &str) {
+        let (workload, member) = self.running_db().expect("a workload");
+        self.delete(&workload).await;
+        let path = format!("/1.0/storage-pools/local/volumes/custom/{volume}?target={member}");
+        self.ask(&format!("DELETE {path}"), Value::Null).await;
+    }
+
+    /// Returns whether `status` recommends a restore after a failed upgrade.
+    async fn recommends_restore(&self) -> bool {
+        let report = format!("{:#?}", self.full_report().await);
+        assert!(report.contains("app db has failed"), "{report}");
+        report.contains("homelabctl restore")
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn after_an_empty_start_no_snapshot_that_lacks_the_volume_is_recommended() {
+    for has_second_volume in [true, false] {
+        let site = Site::on_driver(3, Driver::Btrfs).await;
+        let declared = |image| {
+            let mut spec = spec("db", image);
+            let second = ("more".to_owned(), Volume::local("/more"));
+            spec.volumes.extend(has_second_volume.then_some(second));
+            spec
+        };
+        site.apply(&declared("v1")).await.expect("an app");
+        site.apply(&declared("ends")).await.expect_err("a failure");
+        assert!(site.recommends_restore().await);
+        site.apply(&declared("v1")).await.expect("the old image");
+        site.lose("db-data").await;
+        site.apply(&declared("ends")).await.expect_err("a failure");
+        assert!(!site.recommends_restore().await, "{has_second_volume}");
+        let points = catalog::read(&site.cluster, &db(), None).await;
+        let points = points.expect("the points");
+        points.choose(None).expect_err("no default");
+        site.apply(&declared("v1")).await.expect("the old image");
+        site.apply(&declared("ends")).await.expect_err("a failure");
+        assert!(site.recommends_restore().await);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_snapshot_is_recommended_whose_shared_volume_was_created_again() {
+    let site = Site::on_driver(3, Driver::Btrfs).await;
+    let stack = || apply_protected_stack(&site.cluster, "feeds", Default::default());
+    let declared = |image| app("db", GenericExclusive, image);
+    stack().await.expect("a stack");
+    site.apply(&declared("v1")).await.expect("an app");
+    site.apply(&declared("ends")).await.expect_err("a failure");
+    assert!(site.recommends_restore().await);
+    site.lose("stack.feeds.files").await;
+    stack().await.expect("an empty volume");
+    assert!(!site.recommends_restore().await);
 }

@@ -9,12 +9,11 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use domain_fleet::unit::Unit;
 use tfplugin::Value;
 
-/// The apps and stacks of the state, as far as this process has seen them. OpenTofu plans a replacement like a new
-/// resource, but has shown the old one before.
+/// A set of apps and stacks.
 #[derive(Default)]
-pub(crate) struct UnitsInState(Mutex<BTreeSet<Unit>>);
+pub(crate) struct Units(Mutex<BTreeSet<Unit>>);
 
-impl UnitsInState {
+impl Units {
     /// `kind` is the variant of [`Unit`] for the resource.
     pub(crate) fn add(&self, kind: fn(String) -> Unit, state: &Value) {
         let name = state.attr("name").as_str();

@@ -19,7 +19,7 @@ use crate::diagnose::{self, UnresponsiveReason};
 use crate::image_cache::ImageCache;
 use crate::planned::networks::PlannedNetworks;
 use crate::planned::stacks::PlannedStacks;
-use crate::planned::{PlannedMembers, UnitsInState};
+use crate::planned::{PlannedMembers, Units};
 use crate::strict::Strict;
 
 #[derive(Default)]
@@ -35,7 +35,11 @@ pub(crate) struct Session {
     pub(crate) stacks: PlannedStacks,
     pub(crate) networks: PlannedNetworks,
     pub(crate) planned_members: PlannedMembers,
-    pub(crate) in_state: UnitsInState,
+    /// The apps and stacks of the state, as far as this process has seen them. OpenTofu plans a replacement like a new
+    /// resource, but has shown the old one before.
+    pub(crate) in_state: Units,
+    /// The apps whose create this process has planned.
+    pub(crate) created: Units,
     pub(crate) strict: Strict,
     told: Mutex<BTreeSet<String>>,
 }

@@ -5,6 +5,7 @@
 mod check;
 mod files;
 mod follow;
+pub(crate) mod lifecycle;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -15,6 +16,7 @@ use std::time::Duration;
 use tfplugin::{Diagnostic, Provider, Value};
 
 use check::{NoObject, Typo, Typos};
+use lifecycle::Lifecycles;
 
 /// The time limit of the spelling check. If the check takes longer, the plan continues without its diagnostics.
 const TIME_LIMIT: Duration = Duration::from_secs(10);
@@ -45,8 +47,7 @@ pub(crate) struct Spelling {
     all: Typos,
     unreported: Mutex<Typos>,
     no_objects: Mutex<BTreeSet<NoObject>>,
-    /// Whether the files were read, and none has `replace_triggered_by`.
-    pub(crate) lacks_replace_triggers: bool,
+    pub(crate) lifecycles: Lifecycles,
 }
 
 impl Spelling {
@@ -59,19 +60,22 @@ impl Spelling {
         let (send, receive) = mpsc::channel();
         let check = move || {
             let files = files::read(&folder);
-            let has_trigger = |file: &files::File| file.text.contains("replace_triggered_by");
-            let lacks_triggers = !files.is_empty() && !files.iter().any(has_trigger);
-            send.send((check::all(&files, &types), lacks_triggers))
+            let found = (
+                check::all(&files, &types),
+                Lifecycles::read(&files, &folder),
+            );
+            // The receiver is gone after the time limit.
+            let _ = send.send(found);
         };
         // If the thread can't start or panics, the channel closes and there are no warnings.
         let _ = thread::Builder::new().stack_size(STACK_SIZE).spawn(check);
-        let ((all, no_objects), lacks_replace_triggers): ((Typos, _), _) =
+        let ((all, no_objects), lifecycles): ((Typos, _), _) =
             receive.recv_timeout(TIME_LIMIT).unwrap_or_default();
         Self {
             unreported: Mutex::new(all.clone()),
             no_objects: Mutex::new(no_objects),
             all,
-            lacks_replace_triggers,
+            lifecycles,
         }
     }
 

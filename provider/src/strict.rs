@@ -12,6 +12,7 @@ use domain_automation::sync::{WAITS, needs_person};
 use tfplugin::{Applied, Attribute, Diagnostic, Diagnostics, Severity, Value};
 
 use crate::spelling::Spelling;
+use crate::spelling::lifecycle::Lifecycles;
 
 /// All that an apply refuses before a change. `domain_workloads::guest` has the checks that strict mode adds to a trial.
 #[derive(Debug, Clone, Copy)]
@@ -77,11 +78,15 @@ impl Strict {
         !self.is_off.load(Ordering::Relaxed)
     }
 
-    /// Whether the configuration may replace a resource without `-replace`, also in the first plan of `tofu destroy`.
-    pub(crate) fn has_replace_triggers(&self) -> bool {
-        self.spelling
-            .get()
-            .is_none_or(|all| !all.lacks_replace_triggers)
+    pub(crate) fn lifecycles(&self) -> Option<&Lifecycles> {
+        Some(&self.spelling.get()?.lifecycles)
+    }
+
+    /// Whether the plan of a forced replacement may fail. `tofu destroy` has no `-replace`, but it heeds
+    /// `replace_triggered_by`, and no error must stop it.
+    pub(crate) fn may_fail_replacement(&self) -> bool {
+        let lifecycles = self.lifecycles();
+        self.is_on() && lifecycles.is_some_and(|all| !all.has_replace_triggers())
     }
 
     /// Turns the warnings about changed secrets into refusals, if strict mode is on.

@@ -98,6 +98,35 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: successors::forced_rename,
     },
     Scenario {
+        name: "a_taint_or_a_trigger_renames_no_app_with_data",
+        proves: "An apply refuses a rename with its own or an inherited `create_before_destroy`, after a taint or with \
+                 `replace_triggered_by`. A second app of the same program and a destroy still work.",
+        group: "refusals",
+        needs: &[],
+        seconds: 45,
+        tier: Tier::Scenarios,
+        run: successors::unseen_rename,
+    },
+    Scenario {
+        name: "a_plan_reports_a_replacement_that_creates_first",
+        proves: "The plan of a replacement names the resource from which the app inherits `create_before_destroy`.",
+        group: "refusals",
+        needs: &[],
+        seconds: 25,
+        tier: Tier::Scenarios,
+        run: successors::created_first,
+    },
+    Scenario {
+        name: "a_destroyed_machine_returns_only_with_its_root_disk",
+        proves: "An apply refuses an app with a kept root disk that returns under another name, until `start_without` \
+                 names the disk.",
+        group: "refusals",
+        needs: &[],
+        seconds: 25,
+        tier: Tier::Scenarios,
+        run: successors::returning_machine,
+    },
+    Scenario {
         name: "a_replaced_app_keeps_the_file_that_it_has_edited",
         proves: "After `-replace`, the app has its edit and the new content of another file. No rescue instance stays.",
         group: "refusals",

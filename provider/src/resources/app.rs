@@ -4,6 +4,7 @@
 mod addresses;
 mod before_plan;
 mod change;
+mod created_first;
 pub(super) mod defaults;
 pub(super) mod disk_image;
 mod import;
@@ -109,6 +110,7 @@ impl Resource for App {
         plan.requires_replace.extend(filled.requires_replace);
         plan.diagnostics.extend(filled.diagnostics);
         successor::refuse_rename(&self.session, &self.planned, plan);
+        created_first::check(&self.session, &self.planned, plan);
     }
 
     async fn check_destroy(&self, prior: &Value, _call: &Call) -> Diagnostics {
@@ -131,12 +133,13 @@ impl Resource for App {
         let spec = model::declared(config).spec().ok();
         let of_new_app = async {
             if prior.is_null() {
-                let (mut found, missed, existing) = tokio::join!(
+                let (mut found, missed, existing, tainted) = tokio::join!(
                     first_plan::check(&self.session, spec.as_ref()),
                     first_stop::check(&self.session, config),
-                    creates::check(&self.session, Unit::App, config)
+                    creates::check(&self.session, Unit::App, config),
+                    created_first::check_tainted(&self.session, config)
                 );
-                found.extend(missed.into_iter().chain(existing));
+                found.extend(missed.into_iter().chain(existing).chain(tainted));
                 found
             } else {
                 Diagnostics::new()
@@ -300,6 +303,9 @@ impl App {
         let renamed = self.planned.check_rename(plan);
         self.deposed.record(plan);
         self.session.in_state.add(Unit::App, plan.prior);
+        if plan.is_create() {
+            self.session.created.add(Unit::App, plan.config);
+        }
         plan::plan(plan, is_isolated);
         successor::note_successor(&self.session, &self.planned, plan);
         successor::note_rename(&self.session, plan, renamed);

@@ -161,3 +161,79 @@ fn our_modules_have_no_unknown_setting() {
         assert_eq!(blocks.values().flatten().count(), 0, "{module}");
     }
 }
+
+/// Returns a resource with `create_before_destroy`.
+fn dependent(body: &str) -> String {
+    format!(
+        "resource \"terraform_data\" \"record\" {{\n{body}\nlifecycle {{ create_before_destroy = true }}\n}}\n"
+    )
+}
+
+#[test]
+fn an_app_inherits_create_before_destroy_from_what_depends_on_it() {
+    let web = app("name = \"web\"");
+    let outputs =
+        "output \"name\" { value = homelab_app.web.name }\noutput \"other\" { value = 1 }\n";
+    let call = |more: &str| format!("module \"apps\" {{\nsource = \"./apps\"\n{more}\n}}\n");
+    let local = format!("{web}locals {{ url = \"http://${{homelab_app.web.name}}\" }}\n");
+    let with_input = format!("{web}{}", call("one = homelab_app.web.name"));
+    let with_order = format!("{web}{}", call("depends_on = [homelab_app.web]"));
+    let module = format!("{web}{outputs}");
+    let in_root = |root: &str, body| format!("{root}{}", dependent(body));
+    for (root, inner, expected) in [
+        (in_root(&web, "input = homelab_app.web.name"), "", true),
+        (in_root(&web, "depends_on = [homelab_app.web]"), "", true),
+        (in_root(&web, "input = homelab_app.db.name"), "", false),
+        (in_root(&local, "input = upper(local.url)"), "", true),
+        (in_root(&local, "input = local.other"), "", false),
+        (
+            in_root(&call(""), "input = module.apps.name"),
+            &module,
+            true,
+        ),
+        (
+            in_root(&call(""), "input = module.apps.other"),
+            &module,
+            false,
+        ),
+        (
+            in_root(&call(""), "depends_on = [module.apps]"),
+            &module,
+            true,
+        ),
+        (with_input.clone(), &dependent("input = var.one"), true),
+        (with_input, &dependent("input = var.two"), false),
+        (with_order, &dependent(""), true),
+    ] {
+        let found = read(&[("main.tf", &root), ("apps/main.tf", inner)]).lifecycles;
+        let origin = found.creates_first("web");
+        assert_eq!(origin.is_some(), expected, "{root}{inner}");
+        assert!(origin.is_none_or(|one| one.is_inherited && one.address.ends_with(".record")));
+    }
+}
+
+#[test]
+fn a_computed_name_surely_creates_first_only_if_each_such_block_does() {
+    let own = app("name = each.key\nlifecycle { create_before_destroy = true }");
+    let other = |name| format!("resource \"homelab_app\" \"other\" {{ name = {name} }}\n");
+    for (more, expected) in [
+        (other("\"db\""), (true, true)),
+        (other("\"web\""), (false, false)),
+        (other("var.name"), (true, false)),
+        (
+            "module \"m\" { source = \"a/b/c\" }\n".to_owned(),
+            (true, false),
+        ),
+        (
+            "module \"m\" { source = \"./\" }\n".to_owned(),
+            (true, true),
+        ),
+    ] {
+        let found = read(&[("main.tf", &format!("{own}{more}"))]).lifecycles;
+        let answers = (
+            found.may_create_first("web"),
+            found.creates_first("web").is_some(),
+        );
+        assert_eq!(answers, expected, "{more}");
+    }
+}

@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 
 use super::strict::{expect_refusal, replace, workspace};
-use crate::lab::{Incus, Kind, Lab, Registry};
+use crate::lab::{Incus, Kind, Lab, Registry, VERSION_1};
 use crate::scenario::Context;
 use crate::scenarios::exec_in;
 use crate::workspace::Workspace;
@@ -101,6 +101,88 @@ pub(super) fn forced_rename(context: &Context) -> Result<()> {
     ensure!(twins.is_empty(), "an empty twin runs");
     ensure!(site.pid("db")? == before, "the refusal has changed the app");
     site.workspace.destroy()?.succeeded().map(drop)
+}
+
+/// Returns a resource that passes `create_before_destroy` to the app `label`.
+fn dependent(label: &str) -> String {
+    format!(
+        r#"resource "terraform_data" "record" {{
+  input = homelab_app.{label}.type
+  lifecycle {{ create_before_destroy = true }}
+}}
+"#
+    )
+}
+
+pub(super) fn unseen_rename(context: &Context) -> Result<()> {
+    const LINE: &str = r#"start_without = ["db-data"]"#;
+    let site = Site::up(context, "unseen-rename")?;
+    let workspace = &site.workspace;
+    let own = |name, trigger: u8| {
+        let lifecycle = "lifecycle {\ncreate_before_destroy = true\nreplace_triggered_by = [terraform_data.trigger]\n}";
+        let app = site.app("db", name, "db:1", &format!("{DATA}\n{lifecycle}"));
+        format!("{app}resource \"terraform_data\" \"trigger\" {{ input = {trigger} }}\n")
+    };
+    let inherited = |name| site.app("db", name, "db:1", DATA) + &dependent("db");
+    workspace.deploy(&own("db", 1))?;
+    let before = site.pid("db")?;
+    expect_refusal(workspace, &own("pg", 2), LINE)?;
+    workspace.run(&["taint", "homelab_app.db"])?.succeeded()?;
+    expect_refusal(workspace, &own("pg", 2), LINE)?;
+    expect_refusal(workspace, &inherited("pg"), LINE)?;
+    let twins = site.lab.observer().workloads("pg")?;
+    ensure!(twins.is_empty(), "an empty twin runs");
+    ensure!(site.pid("db")? == before, "the refusal has changed the app");
+    workspace.run(&["untaint", "homelab_app.db"])?.succeeded()?;
+    // An app that is still declared has no successor.
+    let second = site.app("two", "two", "db:1", DATA) + &dependent("two");
+    workspace.deploy(&(site.app("db", "db", "db:1", DATA) + &second))?;
+    workspace.run(&["taint", "homelab_app.db"])?.succeeded()?;
+    workspace.main(&inherited("pg"))?;
+    workspace.destroy()?.succeeded().map(drop)
+}
+
+pub(super) fn created_first(context: &Context) -> Result<()> {
+    const CAUSE: &str = "from terraform_data.record";
+    let site = Site::up(context, "created-first")?;
+    let workspace = &site.workspace;
+    workspace.deploy(&(site.app("db", "db", "db:1", DATA) + &dependent("db")))?;
+    workspace.expect_empty_plan()?.says_not(CAUSE)?;
+    let plan = ["plan", "-no-color", "-replace=homelab_app.db"];
+    workspace.run(&plan)?.failed()?.says(CAUSE)?;
+    workspace.run(&["taint", "homelab_app.db"])?.succeeded()?;
+    workspace.expect_changes()?.says(CAUSE)?;
+    // The cure that the message names.
+    let targeted = workspace.run_targeted("apply", "homelab_app.db")?;
+    targeted.succeeded()?;
+    workspace.destroy()?.succeeded().map(drop)
+}
+
+pub(super) fn returning_machine(context: &Context) -> Result<()> {
+    const LINE: &str = r#"start_without = ["home-root_disk"]"#;
+    let lab = Lab::up_with("returning-machine", 1, Incus::V7)?;
+    let workspace = &workspace(context, &lab)?;
+    let machine = |name: &str, more: &str| {
+        format!(
+            r#"resource "homelab_app" "{name}" {{
+  name      = "{name}"
+  replicas  = 1
+  image     = {{ alias = "{VERSION_1}" }}
+  root_disk = {{ keep = true }}
+  health    = {{ min_healthy_time = "1s" }}
+  workload  = {{ stop_grace_period = "1s" }}
+  {more}
+}}
+"#
+        )
+    };
+    workspace.deploy(&machine("home", ""))?;
+    workspace.deploy("")?;
+    expect_refusal(workspace, &machine("house", ""), LINE)?;
+    let twins = lab.observer().workloads("house")?;
+    ensure!(twins.is_empty(), "an empty machine runs");
+    workspace.deploy(&machine("house", LINE))?;
+    workspace.destroy()?.succeeded().map(drop)
 }
 
 pub(super) fn edited_file(context: &Context) -> Result<()> {

@@ -31,8 +31,8 @@ struct Unpaired {
     destroyed: Vec<(Layout, bool)>,
     /// The apps whose destroy this apply has refused, because another resource takes their place.
     refused: Vec<Layout>,
-    /// The errors of the renames that leave data behind, by the old and the new name.
-    renames: BTreeMap<[String; 2], Diagnostic>,
+    /// The errors with which a forced replacement fails the plan, by the old and the new name.
+    replacements: BTreeMap<[String; 2], Diagnostic>,
 }
 
 /// A new app, which may take the place of another resource.
@@ -166,14 +166,16 @@ impl PlannedApps {
         Some(heir?.config.clone())
     }
 
-    /// Remembers the `error` for a replacement that renames the app `old` to `new`.
-    pub(crate) fn note_refused_rename(&self, [old, new]: [&str; 2], error: Diagnostic) {
+    /// Remembers the `error` for a replacement of the app `old` by `new`.
+    pub(crate) fn note_refused_replacement(&self, [old, new]: [&str; 2], error: Diagnostic) {
         let names = [old, new].map(str::to_owned);
-        self.unpaired().renames.insert(names, error);
+        self.unpaired().replacements.insert(names, error);
     }
 
-    pub(crate) fn take_refused_rename(&self, names: [&str; 2]) -> Option<Diagnostic> {
-        self.unpaired().renames.remove(&names.map(str::to_owned))
+    pub(crate) fn take_refused_replacement(&self, names: [&str; 2]) -> Option<Diagnostic> {
+        self.unpaired()
+            .replacements
+            .remove(&names.map(str::to_owned))
     }
 
     pub(crate) fn note_refused_destroy(&self, prior: &Value) {

@@ -42,16 +42,15 @@ pub(super) fn note_successor(session: &Session, planned: &PlannedApps, plan: &mu
     plan.private = private.write();
 }
 
-/// Plans a refused rename as an update. With `create_before_destroy`, nothing could refuse a replacement in time.
+/// Plans a refused rename as an update. With `create_before_destroy`, the create couldn't compare the two apps.
 ///
-/// With `-replace`, OpenTofu still plans the create next. Its apply gets nothing from this plan, so only an error here
-/// stops it. `tofu destroy` has no `-replace`, but it heeds `replace_triggered_by`, and the error must not stop it.
+/// With `-replace`, OpenTofu still plans the create next, which then fails with the error that was noted for it.
 pub(super) fn refuse_rename(session: &Session, planned: &PlannedApps, plan: &mut Plan<'_>) {
     let (config, prior) = (plan.config, plan.prior);
     let new = config.attr("name").as_str().unwrap_or_default();
     if plan.is_create() {
         let old = Private::read(&plan.private).and_then(|private| private.spec);
-        let error = old.and_then(|old| planned.take_refused_rename([&old.name, new]));
+        let error = old.and_then(|old| planned.take_refused_replacement([&old.name, new]));
         return plan.diagnostics.extend(error);
     }
     if !session.strict.is_on() || !plan.is_update() {
@@ -64,7 +63,7 @@ pub(super) fn refuse_rename(session: &Session, planned: &PlannedApps, plan: &mut
     plan.requires_replace.clear();
     plan.set_unknown("revision");
     let old = prior.attr("name").as_str().unwrap_or_default();
-    if old != new && !session.strict.has_replace_triggers() {
+    if old != new && session.strict.may_fail_replacement() {
         let error = Diagnostic::error(format!(
             "The replacement starts app {new} without the data of app {old}"
         ));
@@ -73,7 +72,7 @@ pub(super) fn refuse_rename(session: &Session, planned: &PlannedApps, plan: &mut
             left.join(", "),
             consent::line(config, &left)
         );
-        planned.note_refused_rename([old, new], error.detail(detail).at("name"));
+        planned.note_refused_replacement([old, new], error.detail(detail).at("name"));
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use domain_fleet::store::Fleet;
 use domain_fleet::unit::Unit;
 use domain_protection::upgrade;
 use domain_spec::app::{AppSpec, File};
@@ -45,11 +46,29 @@ pub(crate) async fn of_earlier_app(session: &Session, config: &Value) -> Diagnos
     of_mounts(session, config, left)
 }
 
+/// Returns the apps that the new app `spec` may be.
+///
+/// With `create_before_destroy`, the old app still runs, and OpenTofu doesn't say which one it is. So each living app
+/// counts, unless it evidently has a resource of its own.
+fn predecessors<'a>(session: &Session, spec: &AppSpec, fleet: &'a Fleet) -> Vec<&'a AppSpec> {
+    let mut all = returning::predecessors(spec, fleet);
+    if let Some(lifecycles) = session.strict.lifecycles()
+        && lifecycles.may_create_first(&spec.name)
+    {
+        let stays = |name: &String| {
+            lifecycles.declares(name) || session.created.has(&Unit::App(name.clone()))
+        };
+        let living = returning::living_predecessors(spec, fleet).into_iter();
+        all.extend(living.filter(|old| !stays(&old.name)));
+    }
+    all
+}
+
 async fn left_by_earlier_app(session: &Session, config: &Value) -> Option<Vec<LeftBehind>> {
     let (spec, cluster) = (declared(config).spec().ok()?, session.cluster().ok()?);
     if !session.first_plan.has_ended() {
         let look = session.look(&cluster).await.ok()?;
-        let earlier = returning::predecessors(&spec, &look.fleet);
+        let earlier = predecessors(session, &spec, &look.fleet);
         return Some(returning::left_behind(
             &spec,
             &earlier,
@@ -58,7 +77,7 @@ async fn left_by_earlier_app(session: &Session, config: &Value) -> Option<Vec<Le
     }
     // An apply has no shared snapshot, so read only the volumes of this app and of its predecessors.
     let fleet = reconcile::store::known_fleet(&cluster).await.ok()?;
-    let earlier = returning::predecessors(&spec, &fleet);
+    let earlier = predecessors(session, &spec, &fleet);
     let mut owners = BTreeSet::from([spec.name.clone()]);
     owners.extend(earlier.iter().copied().flat_map(returning::owners).cloned());
     let stored = observe::stored::of_owners(&cluster, owners).await.ok()?;

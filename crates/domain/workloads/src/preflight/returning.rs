@@ -9,13 +9,14 @@ use domain_fleet::store::Fleet;
 use domain_fleet::store::entry::Entry;
 use domain_fleet::volume_copy::StoredVolume;
 use domain_spec::app::mount::is_within;
+use domain_spec::app::root_disk::ROOT_DISK;
 use domain_spec::app::{AppSpec, is_volume_name, key, volume_name};
 use domain_spec::stack;
 use domain_spec::value::issue::{Issue, attribute};
 
 use super::changed_mounts::{LeftBehind, covered_folders, left_by_destroy};
 
-/// An entry of `volumes`.
+/// An entry of `volumes`, or a kept root disk.
 struct Mounted<'a> {
     key: &'a str,
     /// The volume's name in Incus, without a replica's number.
@@ -41,6 +42,16 @@ fn mounted(spec: &AppSpec) -> impl Iterator<Item = Mounted<'_>> {
         subpath: mount.subpath.as_deref(),
     });
     own.chain(shared)
+}
+
+fn root_disk(spec: &AppSpec) -> Option<Mounted<'_>> {
+    spec.keeps_root_disk().then(|| Mounted {
+        key: ROOT_DISK,
+        volume: volume_name(&spec.name, None, ROOT_DISK),
+        path: "/",
+        from_stack: None,
+        subpath: None,
+    })
 }
 
 impl Mounted<'_> {
@@ -86,7 +97,7 @@ impl Mounted<'_> {
         let issue = Issue::new(
             attribute("volumes"),
             format!("App {app} starts without its earlier data in {path:?}"),
-            format!("The earlier app {old} has left that data in {volume}. {advice}"),
+            format!("That data is from app {old}, and stays in {volume}. {advice}"),
         );
         LeftBehind {
             data: volume,
@@ -100,7 +111,8 @@ fn resembles(spec: &AppSpec, old: &AppSpec) -> bool {
     let [new_program, old_program] =
         [spec, old].map(|one| one.image.full_name().map(|name| name.repository));
     (spec.names_same_image(old) || new_program.is_some() && new_program == old_program)
-        && mounted(spec).any(|new| mounted(old).any(|old| new.overlaps(&old)))
+        && (spec.keeps_root_disk() && old.keeps_root_disk()
+            || mounted(spec).any(|new| mounted(old).any(|old| new.overlaps(&old))))
 }
 
 /// Returns the last declaration of each app that the new app `spec` may be.
@@ -123,16 +135,33 @@ pub fn predecessors<'a>(spec: &AppSpec, fleet: &'a Fleet) -> Vec<&'a AppSpec> {
     own.iter().chain(others).map(|(_, old)| *old).collect()
 }
 
+/// Returns the living apps that the new app `spec` may be. They count if its create can come before their destroy.
+///
+/// An app of the same name hides them as it does in [`predecessors`].
+pub fn living_predecessors<'a>(spec: &AppSpec, fleet: &'a Fleet) -> Vec<&'a AppSpec> {
+    let own = fleet.apps.get(&spec.name);
+    let own = own.and_then(|app| app.entry.as_ref());
+    let is_later =
+        |other: &Entry| own.is_none_or(|own| own.deleted.is_some() && other.created > own.deleted);
+    let entries = fleet.apps.values().filter_map(|app| app.entry.as_ref());
+    entries
+        .filter(|entry| entry.deleted.is_none() && is_later(entry))
+        .filter_map(|entry| entry.spec.as_ref())
+        .filter(|old| resembles(spec, old))
+        .collect()
+}
+
 /// Returns the names of the app and of the stack that own the volumes of `spec`.
 pub fn owners(spec: &AppSpec) -> impl Iterator<Item = &String> {
-    let app = (!spec.volumes.is_empty()).then_some(&spec.name);
+    let app = spec.has_data().then_some(&spec.name);
     let stack = spec.stack.iter().filter(|_| !spec.stack_volumes.is_empty());
     app.into_iter().chain(stack)
 }
 
-/// Whether a volume that `spec` mounts exists.
+/// Whether a volume that `spec` mounts exists, or its kept root disk.
 pub fn has_volumes(spec: &AppSpec, stored: &[StoredVolume]) -> bool {
-    mounted(spec).any(|one| one.exists(&spec.name, stored))
+    let mut all = mounted(spec).chain(root_disk(spec));
+    all.any(|one| one.exists(&spec.name, stored))
 }
 
 /// Returns the data of the [`predecessors`] that the new app `spec` wouldn't see.
@@ -144,6 +173,10 @@ pub fn left_behind(
     // The volumes tell about an app whose tombstone is gone.
     let mut left = left_by_destroy(spec, stored);
     for before in predecessors {
+        // An app of the same name boots the disk, if it keeps one.
+        let disk = root_disk(before)
+            .filter(|disk| before.name != spec.name && disk.exists(&before.name, stored));
+        left.extend(disk.map(|disk| disk.left_behind(&spec.name, before)));
         for old in mounted(before).filter(|old| old.exists(&before.name, stored)) {
             // An app may drop a shared volume, which stays with its stack.
             let is_needed = old.from_stack.is_none()

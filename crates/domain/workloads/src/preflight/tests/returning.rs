@@ -3,13 +3,14 @@
 use domain_fleet::store::entry::{Entry, Executor};
 use domain_fleet::store::{AppRecord, Fleet};
 use domain_fleet::volume_copy::StoredVolume;
+use domain_spec::app::root_disk::RootDisk;
 use domain_spec::app::{AppSpec, StackMount, Volume, key};
 use domain_spec::value::moment::Moment;
 
 use super::image_volumes;
-use crate::preflight::returning::{left_behind, predecessors};
+use crate::preflight::returning::{has_volumes, left_behind, living_predecessors, predecessors};
 
-/// Parses `NAME IMAGE STACK KEY:PATH[:SHARED]…`.
+/// Parses `NAME IMAGE STACK KEY:PATH[:SHARED]…`. The path `/` stands for a kept root disk.
 fn app(text: &str) -> AppSpec {
     let words = Vec::from_iter(text.split(' '));
     let mut spec = image_volumes::app("/", &[]);
@@ -27,6 +28,8 @@ fn app(text: &str) -> AppSpec {
                 subpath: None,
             };
             spec.stack_volumes.insert(parts[0].clone(), mount);
+        } else if parts[1] == "/" {
+            spec.root_disk = Some(RootDisk::default());
         } else {
             spec.volumes
                 .insert(parts[0].clone(), Volume::local(&parts[1]));
@@ -35,8 +38,10 @@ fn app(text: &str) -> AppSpec {
     spec
 }
 
-/// Returns what `new` leaves behind, after `earlier` apps with the times of their create and their destroy.
-fn left(new: &str, earlier: &[(&str, u8, Option<u8>)], volumes: &[&str]) -> String {
+/// An app with the times of its create and its destroy.
+type Earlier<'a> = (&'a str, u8, Option<u8>);
+
+fn fleet(earlier: &[Earlier<'_>]) -> Fleet {
     let mut fleet = Fleet::default();
     for (text, created, deleted) in earlier {
         let entry = Entry {
@@ -57,7 +62,11 @@ fn left(new: &str, earlier: &[(&str, u8, Option<u8>)], volumes: &[&str]) -> Stri
         };
         fleet.apps.insert(app(text).name, record);
     }
-    let stored = Vec::from_iter(volumes.iter().map(|name| {
+    fleet
+}
+
+fn stored(volumes: &[&str]) -> Vec<StoredVolume> {
+    Vec::from_iter(volumes.iter().map(|name| {
         let owner = name.split_once('-');
         StoredVolume {
             name: (*name).to_owned(),
@@ -67,9 +76,13 @@ fn left(new: &str, earlier: &[(&str, u8, Option<u8>)], volumes: &[&str]) -> Stri
                 .collect(),
             ..StoredVolume::default()
         }
-    }));
-    let new = app(new);
-    let left = left_behind(&new, &predecessors(&new, &fleet), &stored);
+    }))
+}
+
+/// Returns what `new` leaves behind.
+fn left(new: &str, earlier: &[Earlier<'_>], volumes: &[&str]) -> String {
+    let (new, fleet) = (app(new), fleet(earlier));
+    let left = left_behind(&new, &predecessors(&new, &fleet), &stored(volumes));
     Vec::from_iter(left.into_iter().map(|one| one.data)).join(" ")
 }
 
@@ -108,4 +121,38 @@ fn two_apps_of_one_program_are_not_taken_for_each_other() {
     let renamed = [(one, 1, Some(2)), (two, 3, Some(4))];
     assert_eq!(left(two, &renamed, &volumes), "");
     assert_eq!(left(one, &renamed, &volumes), "two-data");
+}
+
+#[test]
+fn a_machine_of_another_name_leaves_the_kept_root_disk_behind() {
+    let (home, disk) = ("home os:1 a root:/", ["home-root_disk"]);
+    let earlier = [(home, 1, Some(2))];
+    for (new, expected) in [
+        (home, ""),
+        ("house os:2 a root:/", "home-root_disk"),
+        ("house os:1 a root:/ data:/d", "home-root_disk"),
+        ("house os:1 a data:/d", ""),
+        ("router other:1 a root:/", ""),
+    ] {
+        assert_eq!(left(new, &earlier, &disk), expected, "{new}");
+        assert_eq!(left(new, &earlier, &[]), "", "{new}");
+    }
+    assert!(has_volumes(&app(home), &stored(&disk)));
+}
+
+#[test]
+fn a_living_app_is_a_predecessor_only_of_a_later_app_with_its_program() {
+    let (one, two) = ("one pg:1 a data:/d", "two pg:2 a data:/d");
+    for (new, earlier, expected) in [
+        (two, &[(one, 1, None)][..], 1),
+        (two, &[(one, 1, Some(2))], 0),
+        (one, &[(one, 1, None)], 0),
+        (two, &[(one, 1, None), (two, 2, None)], 0),
+        (two, &[(one, 1, None), (two, 2, Some(3))], 0),
+        (two, &[(two, 1, Some(2)), (one, 3, None)], 1),
+        ("cache redis:1 a data:/d", &[(one, 1, None)], 0),
+    ] {
+        let found = living_predecessors(&app(new), &fleet(earlier)).len();
+        assert_eq!(found, expected, "{new} after {earlier:?}");
+    }
 }

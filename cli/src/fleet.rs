@@ -12,6 +12,7 @@ mod exec;
 mod failure;
 mod files;
 mod history;
+mod imports;
 mod init;
 mod logs;
 mod migrate;
@@ -77,6 +78,11 @@ pub(crate) enum Command {
     /// stops them only for the last changes. A project that doesn't become healthy runs under Docker again, and the exit code
     /// is 1. The command deletes nothing of Docker's. After an interruption, run it again.
     Migrate(migrate::Migrate),
+    /// Write `imports.tf`, with which a project without its state takes over what runs
+    ///
+    /// The command runs `tofu plan` in this folder. It writes an `import` block for each app, stack, job, private network
+    /// and member that the plan would create, although the fleet has it. It changes nothing else.
+    Imports(imports::Imports),
     /// Check for faults that would fail later (exit code 2), and print a remedy for each
     ///
     /// The command checks versions, pools and their space, bridges, the firewall, clocks, certificates, backups and the
@@ -291,6 +297,7 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
             Command::Start(args) => Box::pin(power::start(args)).await?,
             Command::Cp(args) => Box::pin(cp::run(args)).await?,
             Command::PortForward(args) => return Box::pin(port_forward::run(args)).await,
+            Command::Imports(args) => Box::pin(imports::run(args)).await?,
             Command::Init(args) => Box::pin(init::run(args)).await?,
             Command::Doctor(args) => return Box::pin(doctor::run(args)).await,
             Command::RecoveryKeys(args) => Box::pin(recovery_keys::run(args)).await?,

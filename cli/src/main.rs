@@ -9,7 +9,6 @@ mod fleet;
 mod gitignore;
 mod help;
 mod image;
-mod imports;
 mod key;
 mod new_files;
 mod output;
@@ -64,11 +63,6 @@ enum Command {
     /// Run `export TF_VAR_state_key=$(homelabctl key)` once in each shell. The file `state-key.age` has the key behind
     /// your passphrase. The command asks for the passphrase, or takes it from HOMELAB_PASSPHRASE.
     Key(key::Key),
-    /// Write `imports.tf`, with which a project without its state takes over what runs
-    ///
-    /// The command runs `tofu plan` in this folder. It writes an `import` block for each app, stack, job, private network
-    /// and member that the plan would create, although the fleet has it. It changes nothing else.
-    Imports(imports::Imports),
     /// Reach the machines of remote sites through WireGuard, without root
     ///
     /// The command reads a wg-quick file, and runs until Ctrl-C or SIGTERM. It creates no network device, and never runs
@@ -139,7 +133,6 @@ fn run(command: Command) -> Result<ExitCode, Box<dyn Error>> {
         Command::Tunnel(arguments) => return tunnel::run(&arguments),
         Command::Secret(command) => secret::run(command)?,
         Command::Key(arguments) => key::run(arguments)?,
-        Command::Imports(arguments) => imports::run(&arguments)?,
         Command::Completion { shell } => completion::script(shell)?,
         Command::Cert(Cert::New(new)) => cert::new(&new)?,
         Command::Image(Image::Write(write)) => image::write(&write)?,

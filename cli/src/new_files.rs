@@ -72,17 +72,3 @@ pub(crate) fn write(files: &[(PathBuf, &[u8])]) -> Result<(), WriteError> {
     }
     Ok(())
 }
-
-/// Creates a private folder, in memory if the system has such a place. A plan holds the values of all variables.
-pub(crate) fn plan_folder() -> io::Result<tempfile::TempDir> {
-    let mut builder = tempfile::Builder::new();
-    #[cfg(unix)]
-    builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700));
-    builder.prefix("homelabctl-plan-");
-    std::env::var_os("XDG_RUNTIME_DIR")
-        .filter(|folder| Path::new(folder).is_absolute())
-        .into_iter()
-        .chain(["/dev/shm".into()])
-        .find_map(|parent| builder.tempdir_in(parent).ok())
-        .map_or_else(|| builder.tempdir(), Ok)
-}

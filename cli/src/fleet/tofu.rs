@@ -1,10 +1,11 @@
 //! Runs OpenTofu, and reads its machine-readable output.
 
 use std::collections::BTreeSet;
-use std::io::{self, Write as _};
+use std::io::Write as _;
 use std::path::{self, Path, PathBuf};
 use std::process::Output;
 use std::time::Duration;
+use std::{env, io};
 
 use domain_automation::sync::{Plan, Source};
 use domain_fleet::store::sync::PendingState;
@@ -12,7 +13,6 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use super::process::{self, Outcome};
-use crate::new_files::plan_folder;
 
 /// The limit of each step before the apply.
 const TIME_LIMIT: Duration = Duration::from_secs(15 * 60);
@@ -200,6 +200,20 @@ impl<'a> Tofu<'a> {
         self.source
             .map_or_else(|| text.to_owned(), |source| source.redact(text))
     }
+}
+
+/// Creates a private folder, in memory if the system has such a place. A plan holds the values of all variables.
+fn plan_folder() -> io::Result<TempDir> {
+    let mut builder = tempfile::Builder::new();
+    #[cfg(unix)]
+    builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700));
+    builder.prefix("homelabctl-plan-");
+    env::var_os("XDG_RUNTIME_DIR")
+        .filter(|folder| Path::new(folder).is_absolute())
+        .into_iter()
+        .chain(["/dev/shm".into()])
+        .find_map(|parent| builder.tempdir_in(parent).ok())
+        .map_or_else(|| builder.tempdir(), Ok)
 }
 
 fn json_lines(output: &Output) -> impl Iterator<Item = Value> {

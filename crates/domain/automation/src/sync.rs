@@ -5,5 +5,5 @@ mod source;
 #[cfg(test)]
 mod tests;
 
-pub use review::{Approval, Plan, WAITS, needs_person};
+pub use review::{Approval, Plan, WAITS, is_created, needs_person};
 pub use source::{Login, Source, SourceError};

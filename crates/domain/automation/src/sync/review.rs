@@ -1,10 +1,12 @@
 //! Decides whether `homelabctl sync` may apply a saved OpenTofu plan without a person's approval. Its messages name
-//! resources and attributes, but never their values.
+//! resources and attributes, but never their values. `migrate` and `imports` read their plans here too.
 
 use std::collections::BTreeSet;
 
 use domain_fleet::operation::{self, Kind, Target};
 use domain_fleet::store::Fleet;
+use domain_fleet::store::entry::Entry;
+use domain_fleet::store::private_network::Phase;
 use domain_spec::app::AppType;
 use domain_spec::image::{Image, OciName};
 use domain_spec::value::moment::Moment;
@@ -29,6 +31,24 @@ pub fn needs_person(detail: &str) -> bool {
     [WAITS, NEEDS_PERSON]
         .iter()
         .any(|mark| detail.contains(mark))
+}
+
+/// Whether an apply has created the resource of this type and name. The next apply finishes an interrupted creation.
+pub fn is_created(fleet: &Fleet, kind: &str, name: &str) -> bool {
+    fn is_live<D>(entry: Option<&Entry<D>>) -> bool {
+        entry.is_some_and(|entry| entry.created.is_some() && entry.deleted.is_none())
+    }
+    match kind {
+        APP => is_live(fleet.apps.get(name).and_then(|app| app.entry.as_ref())),
+        "homelab_stack" => is_live(fleet.stacks.get(name)),
+        "homelab_job" => is_live(fleet.jobs.get(name).and_then(|job| job.live_entry())),
+        "homelab_cluster_member" => is_live(fleet.members.get(name)),
+        "homelab_private_network" => fleet
+            .networks
+            .get(name)
+            .is_some_and(|one| one.phase == Phase::Active),
+        _ => false,
+    }
 }
 
 /// The plans that a sync applies without a person.
@@ -156,6 +176,20 @@ impl Plan {
         Vec::from_iter(others.map(|(verb, address)| format!("{verb} {address}")))
     }
 
+    /// Returns the address and the name of each resource that the plan creates, although it `exists` with its type and
+    /// name. Skips a name that the state has at another address, because the plan would destroy the imported resource.
+    pub fn imports(&self, exists: impl Fn(&str, &str) -> bool) -> Vec<(&str, &str)> {
+        let created = self.changes().filter(|(verb, _)| *verb == "create");
+        let imports = created.filter_map(|(_, new)| {
+            let name = new.change.after["name"].as_str()?;
+            let mut all = self.resource_changes.iter();
+            let is_moved =
+                all.any(|one| one.r#type == new.r#type && one.change.before["name"] == name);
+            (exists(&new.r#type, name) && !is_moved).then_some((new.address.as_str(), name))
+        });
+        imports.collect()
+    }
+
     /// Returns the resources that the plan changes, each with a verb.
     fn changes(&self) -> impl Iterator<Item = (&str, &ResourceChange)> {
         self.resource_changes
@@ -166,13 +200,10 @@ impl Plan {
 }
 
 impl ResourceChange {
-    /// Whether the planned resource is an app that an apply has created already.
+    /// Whether an apply has created the planned resource already.
     fn is_in(&self, fleet: &Fleet) -> bool {
-        let name = self.change.after["name"]
-            .as_str()
-            .filter(|_| self.r#type == APP);
-        name.and_then(|name| fleet.apps.get(name)?.entry.as_ref())
-            .is_some_and(|entry| entry.created.is_some() && entry.deleted.is_none())
+        let name = self.change.after["name"].as_str();
+        name.is_some_and(|name| is_created(fleet, &self.r#type, name))
     }
 
     fn verb(&self) -> Option<&str> {

@@ -415,3 +415,21 @@ fn a_commit_that_changes_who_may_open_a_site_waits() {
         assert_eq!(found.is_empty(), is_routine, "{host} {access}: {found}");
     }
 }
+
+#[test]
+fn neither_a_new_nor_a_renamed_resource_is_imported() {
+    let resources = [
+        ("module.m.homelab_app.this", "create", "after", "lost"),
+        ("homelab_app.new", "create", "after", "new"),
+        ("homelab_app.renamed", "create", "after", "db"),
+        ("homelab_app.db", "delete", "before", "db"),
+    ]
+    .map(|(address, action, side, name)| {
+        let change = json!({ "actions": [action], side: { "name": name } });
+        json!({ "address": address, "mode": "managed", "type": "homelab_app", "change": change })
+    });
+    let plan = json!({ "planned_values": {}, "resource_changes": resources });
+    let plan: Plan = serde_json::from_value(plan).expect("a plan");
+    let imports = plan.imports(|_, name| name != "new");
+    assert_eq!(imports, [("module.m.homelab_app.this", "lost")]);
+}

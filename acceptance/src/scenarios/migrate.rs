@@ -48,8 +48,8 @@ struct Server {
 }
 
 impl Server {
-    /// Starts Docker beside the first member, with `projects`.
-    fn up(context: &Context, name: &'static str, members: usize, projects: &str) -> Result<Self> {
+    /// Starts Docker beside the first member, and its projects with the commands `up`.
+    fn up(context: &Context, name: &'static str, members: usize, up: &str) -> Result<Self> {
         let mut site = Site::on(context, name, Lab::up_with(name, members, Incus::V7)?)?;
         site.workspace = site.workspace.with_mirror(&context.programs)?;
         let docker = site.lab.docker()?;
@@ -70,7 +70,7 @@ impl Server {
             site.workspace.set(name, &value);
         }
         let server = Self { docker, site };
-        server.sh(&format!("up {projects}; $CTL init; rm agent.tf"))?;
+        server.sh(&format!("{up}; $CTL init; rm agent.tf"))?;
         server.site.note("Docker runs the projects");
         Ok(server)
     }
@@ -119,7 +119,7 @@ impl Server {
 const SAVE_PROPERTIES: &str = r#"docker exec shop-web-1 sh -ec "$PROPERTIES" >properties"#;
 
 fn on_one_server(context: &Context) -> Result<()> {
-    let mut server = Server::up(context, "migrate", 1, "shop broken tool")?;
+    let mut server = Server::up(context, "migrate", 1, "up shop broken tool")?;
     server.sh(SAVE_PROPERTIES)?;
     server.start(MIGRATE)?.wait()?.failed()?.says_all(&[
         "shop: shop-db, shop-web",
@@ -176,7 +176,7 @@ fn go_back_and_move_again(server: &Server) -> Result<()> {
 }
 
 fn over_ssh_with_kills(context: &Context) -> Result<()> {
-    let server = Server::up(context, "migrate-ssh", 3, "shop")?;
+    let server = Server::up(context, "migrate-ssh", 3, "export READY=/ready; up shop")?;
     let (site, folder) = (&server.site, server.site.workspace.folder());
     server.sh(SAVE_PROPERTIES)?;
     let (_ssh, client) = site.lab.ssh_server(&server.docker.environment())?;
@@ -203,12 +203,18 @@ fn over_ssh_with_kills(context: &Context) -> Result<()> {
                 Ok(has_begun && record.contains(&format!("\"{phase}\"")))
             })?;
             if phase == "starting" {
-                let database = eventually("the database runs", || site.app("shop-db"))?;
-                database.sh("until netstat -ltn | grep -q 5432; do sleep 0.2; done")?;
-                let answer = server.sh(&format!("! rows {}", database.member.address()));
+                server.wait_for(
+                    "$CTL exec shop-db -- pg_isready -h 127.0.0.1; $CTL exec shop-web true",
+                )?;
+                let address = site.app("shop-db")?.member.address();
+                let answer = server.sh(&format!("sleep 3; ! rows {address}"));
                 answer.context("the database has its port before the web server is healthy")?;
             }
-            site.note(&command.kill()?.describe());
+            command.kill()?;
+            site.note(&format!("killed while {phase}"));
+            if phase == "starting" {
+                server.sh("$CTL exec shop-web -- touch /ready")?;
+            }
         }
         server.sh(&migrate)?.says("Moved to Incus: shop.").map(drop)
     })?;

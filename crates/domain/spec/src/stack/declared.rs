@@ -165,8 +165,8 @@ fn pool(text: &str) -> Result<String, String> {
 }
 
 fn size(text: &str) -> Result<u64, String> {
-    let bytes = size::parse_size(text).filter(|bytes| *bytes > 0);
-    bytes.ok_or_else(|| "Expected a whole number and a unit, such as \"50GiB\".".to_owned())
+    let bytes = size::parse_declared_size(text).filter(|bytes| *bytes > 0);
+    bytes.ok_or_else(|| size::EXPECTED.to_owned())
 }
 
 fn parsed<T: FromStr<Err: Display>>(text: &str) -> Result<T, String> {

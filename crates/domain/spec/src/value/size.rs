@@ -25,9 +25,28 @@ pub fn parse_size(text: &str) -> Option<u64> {
     number.parse::<u64>().ok()?.checked_mul(*factor)
 }
 
+/// What a message says about a size that [`parse_declared_size`] refuses.
+pub const EXPECTED: &str =
+    "Expected a whole number and a unit without a space, such as \"512MiB\" or \"50GiB\".";
+
+/// Like [`parse_size`] for what a user writes. A number without a unit that is less than 1 MiB has lost its unit.
+pub fn parse_declared_size(text: &str) -> Option<u64> {
+    let has_unit = text.ends_with('B');
+    parse_size(text).filter(|bytes| has_unit || *bytes == 0 || *bytes >= 1 << 20)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_small_number_needs_a_unit() {
+        let sizes = ["50", "1048575", "1048576", "64KiB", "512B", "512m"].map(parse_declared_size);
+        assert_eq!(
+            sizes,
+            [None, None, Some(1 << 20), Some(64 << 10), Some(512), None]
+        );
+    }
 
     #[test]
     fn sizes_are_read_as_incusos_reads_them() {

@@ -4,7 +4,7 @@
 
 use domain_fleet::facts::Facts;
 use domain_spec::app::Template;
-use domain_spec::value::size::parse_size;
+
 use tfplugin::{Diagnostic, Path};
 
 use crate::spelling::closest;
@@ -33,28 +33,18 @@ pub(super) fn networks(workload: &Template, facts: &Facts) -> Vec<Diagnostic> {
     missing.collect()
 }
 
-/// Warns about config keys that aren't in `listed`, and about a `limits.memory` that Incus can't parse.
+/// Warns about config keys that aren't in `listed`.
 pub(super) fn config(workload: &Template, listed: &[String]) -> Vec<Diagnostic> {
     // Incus ignores a key with an empty value.
     let set = workload
         .config
         .iter()
         .filter(|(_, value)| !value.is_empty());
-    set.filter_map(|(key, value)| Some(setting(key, value, listed)?.at(at("config", key))))
+    set.filter_map(|(key, _)| Some(setting(key, listed)?.at(at("config", key))))
         .collect()
 }
 
-fn setting(key: &str, value: &str, listed: &[String]) -> Option<Diagnostic> {
-    if key == "limits.memory"
-        && !value.ends_with('%')
-        && !value.ends_with(" bytes")
-        && parse_size(value).is_none()
-    {
-        let warning = Diagnostic::warning("Incus can't read the value of limits.memory");
-        return Some(warning.detail(
-            "Write a whole number and a unit without a space, such as \"512MiB\" or \"2GB\".",
-        ));
-    }
+fn setting(key: &str, listed: &[String]) -> Option<Diagnostic> {
     let matches = |pattern: &str| match pattern.split_once(['*', '<', '[']) {
         Some((start, _)) => key.starts_with(start),
         None => key == pattern,
@@ -82,20 +72,14 @@ mod tests {
     #[test]
     fn only_settings_that_incus_would_refuse_get_a_warning() {
         let listed = ["limits.memory", "linux.sysctl.*"].map(str::to_owned);
-        for (key, value, warns) in [
-            ("limits.memory", "512MiB", false),
-            ("limits.memory", "50%", false),
-            ("limits.memory", "512 MB", true),
-            ("limits.memoryy", "512MiB", true),
-            ("linux.sysctl.net.ipv4.ip_forward", "1", false),
-            ("limits.kernel.nofile", "1024", false),
+        for (key, warns) in [
+            ("limits.memory", false),
+            ("limits.memoryy", true),
+            ("linux.sysctl.net.ipv4.ip_forward", false),
+            ("limits.kernel.nofile", false),
         ] {
-            assert_eq!(
-                setting(key, value, &listed).is_some(),
-                warns,
-                "{key} = {value}"
-            );
+            assert_eq!(setting(key, &listed).is_some(), warns, "{key}");
         }
-        assert_eq!(setting("limits.memoryy", "1GB", &[]), None);
+        assert_eq!(setting("limits.memoryy", &[]), None);
     }
 }

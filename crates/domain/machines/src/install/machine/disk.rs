@@ -3,7 +3,7 @@
 
 use domain_spec::value::given::Given;
 use domain_spec::value::issue::{Issue, Step};
-use domain_spec::value::size::parse_size;
+use domain_spec::value::size::parse_declared_size;
 use serde::Deserialize;
 
 /// The minimum disk size for IncusOS, in bytes.
@@ -89,7 +89,7 @@ fn check_sizes(disk: &Declared, issues: &mut Vec<Issue>) {
         let Given::Known(text) = given else {
             continue;
         };
-        *size = parse_size(text);
+        *size = parse_declared_size(text);
         if size.is_none() {
             issues.push(issue(
                 name,

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use crate::value::given::Given;
 use crate::value::issue::{Issue, Step, element};
-use crate::value::size::parse_size;
+use crate::value::size::{EXPECTED, parse_declared_size};
 
 /// The Linux limits for a path and for one file name.
 const PATH_MAX: usize = 4095;
@@ -58,14 +58,12 @@ pub(crate) fn size(
     issues: &mut Vec<Issue>,
 ) -> Option<Option<u64>> {
     given.optional(|text| {
-        let bytes = parse_size(text).filter(|bytes| *bytes > 0);
+        let bytes = parse_declared_size(text).filter(|bytes| *bytes > 0);
         if bytes.is_none() {
             issues.push(Issue::new(
                 at,
                 "A size is not valid",
-                format!(
-                    "The size is {text:?}. Expected a whole number and a unit, such as \"50GiB\"."
-                ),
+                format!("The size is {text:?}. {EXPECTED}"),
             ));
         }
         bytes

@@ -406,7 +406,7 @@ fn hash_ignores_spelling_and_replicas() {
         hash(&valid_app()),
         hash(&image(|image| image.alias = known("web/v2")))
     );
-    assert_ne!(hash(&valid_app()), hash(&config("limits.memory")));
+    assert_ne!(hash(&valid_app()), hash(&config("limits.cpu")));
 }
 
 #[test]

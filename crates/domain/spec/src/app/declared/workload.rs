@@ -1,15 +1,17 @@
 //! Validates `workload` and converts it to a [`Template`].
-//! Incus validates config keys and devices itself, so this refuses only the keys that the provider or Incus manages.
+//! Incus validates config keys and devices itself, so this refuses only the keys that the provider or Incus manages,
+//! and sizes that have lost their unit or have one of Docker.
 
 use std::collections::BTreeMap;
 
-use super::{Declared, GivenMap, mount, process};
+use super::{Declared, DeclaredWorkload, GivenMap, mount, process};
 use crate::app::keys::{EVACUATE, PROTECTION, STATEFUL};
 use crate::app::kind::PER_NODE;
 use crate::app::{KEY_PREFIX, Kind, Template};
 use crate::logs::LogMode;
 use crate::value::given::Given;
 use crate::value::issue::{Issue, Step};
+use crate::value::size::{EXPECTED, parse_declared_size};
 
 pub(super) fn read(declared: &Declared, issues: &mut Vec<Issue>) -> Option<Template> {
     let workload = match &declared.workload {
@@ -21,6 +23,7 @@ pub(super) fn read(declared: &Declared, issues: &mut Vec<Issue>) -> Option<Templ
     let config = read_map(&workload.config);
     refuse_reserved_config(declared, &workload.config, issues);
     let devices = read_devices(&workload.devices);
+    check_sizes(workload, issues);
     let profiles = match &workload.profiles {
         Given::Absent => Some(None),
         Given::Unknown => None,
@@ -118,6 +121,37 @@ fn refuse_reserved_config(declared: &Declared, config: &Given<GivenMap>, issues:
             "A configuration key is reserved",
             format!("The key is {key:?}. {instead}"),
         ));
+    }
+}
+
+fn check_sizes(workload: &DeclaredWorkload, issues: &mut Vec<Issue>) {
+    let mut check = |map: &Given<GivenMap>, key: &str, mut path: Vec<Step>| {
+        let Some(text) = map.known().and_then(|map| map.get(key)?.known()) else {
+            return;
+        };
+        // Incus ignores an empty value.
+        let is_valid = text.is_empty() || text.ends_with('%') || text.ends_with(" bytes");
+        if !is_valid && parse_declared_size(text).is_none() {
+            path.insert(0, Step::Attribute("workload"));
+            path.push(Step::Key(key.to_owned()));
+            issues.push(Issue::new(
+                path,
+                "A size is not valid",
+                format!("The size is {text:?}. {EXPECTED}"),
+            ));
+        }
+    };
+    check(
+        &workload.config,
+        "limits.memory",
+        vec![Step::Attribute("config")],
+    );
+    for (name, device) in workload.devices.known().into_iter().flatten() {
+        check(
+            device,
+            "size",
+            vec![Step::Attribute("devices"), Step::Key(name.clone())],
+        );
     }
 }
 

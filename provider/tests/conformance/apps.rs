@@ -125,6 +125,7 @@ pub(super) fn app(run: Conformance) -> Conformance {
         "workload.stop_signal",
         "workload.init",
         "workload.hostname",
+        "workload.extra_hosts",
         // Generated cases repeat app names and aliases, which the provider refuses within one stack.
         "stack",
         "aliases",
@@ -170,7 +171,7 @@ pub(super) fn app(run: Conformance) -> Conformance {
         .hint(name, "mounts.smb", [Value::Null])
         .hint(name, "mounts.owner", [Value::Null])
         .hint(name, "placement.member", ["m1", "m2"])
-        .hint(name, "workload.config.*", ["1GiB", "2"])
+        .hint(name, "workload.config.*", ["1GiB", "2GiB"])
         .keys(name, "workload.config", ["limits.memory", "limits.cpu"])
         .hint(name, "workload.devices", [Value::Null])
         .hint(name, "workload.profiles.*", ["default", "small"])

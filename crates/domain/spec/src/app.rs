@@ -47,7 +47,7 @@ pub use health::{CHECK_TIMEOUT, Check, HEALTHY_DEADLINE, Health, MIN_HEALTHY_TIM
 pub use kind::{AppType, ParseReplicasError, Replicas, Strategy};
 pub use mount::{Mount, MountSource, SHM, StackMount, Tmpfs};
 pub use permissions::{Mode, Owner};
-pub use process::{Process, Signal, argument_error};
+pub use process::{HOST_GATEWAY, Process, Signal, argument_error};
 pub use settings::{Extension, Setting};
 pub use volume::{Volume, VolumeClass, is_volume_name, volume_name};
 

@@ -32,9 +32,7 @@ pub enum RolloutError {
     )]
     NoAddress { workload: String },
     /// The names of other apps can't be written to a workload's hosts file.
-    #[error(
-        "can't write the names of other apps to the hosts file of the workload {workload}: {reason}"
-    )]
+    #[error("can't write the hosts file of the workload {workload}: {reason}")]
     HostsFile {
         workload: String,
         reason: &'static str,

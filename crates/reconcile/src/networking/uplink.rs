@@ -91,7 +91,8 @@ pub(crate) async fn of(
     Ok(found)
 }
 
-async fn own_address(
+/// Returns the address on which a member forwards.
+pub(crate) async fn own_address(
     cluster: &Cluster,
     listing: &Listing,
     member: &Option<String>,

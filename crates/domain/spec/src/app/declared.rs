@@ -183,6 +183,7 @@ pub struct DeclaredWorkload {
     pub stop_signal: Given<String>,
     pub init: Given<bool>,
     pub hostname: Given<String>,
+    pub extra_hosts: Given<GivenMap>,
     pub stop_grace_period: Given<String>,
     pub logs: Given<String>,
     pub shm_size: Given<String>,

@@ -225,6 +225,7 @@ fn hashed_whole(
         stop_signal: _,
         init: _,
         hostname: _,
+        extra_hosts: _,
     }: Process,
     Volume {
         class: _,

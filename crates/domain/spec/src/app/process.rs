@@ -2,6 +2,7 @@
 
 use core::fmt;
 use core::str::FromStr;
+use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -9,6 +10,9 @@ use serde::{Deserialize, Serialize};
 use crate::app::oci::{User, UserName};
 use crate::image::ImageConfig;
 use crate::value::issue::{Issue, Step};
+
+/// Stands for the address of the member in [`Process::extra_hosts`], as in Docker.
+pub const HOST_GATEWAY: &str = "host-gateway";
 
 /// Overrides for the process of an OCI image. An absent field keeps the image's setting.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -35,6 +39,9 @@ pub struct Process {
     /// Replaces the name of the instance as the host name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hostname: Option<String>,
+    /// Further names in the hosts file. Each has an IP address, or `host-gateway` for that of the member.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub extra_hosts: BTreeMap<String, String>,
 }
 
 impl Process {

@@ -73,6 +73,11 @@ pub(super) fn check_low_level(spec: &AppSpec, facts: &Facts, issues: &mut Vec<Is
         ),
         (process.hostname.is_some(), "hostname", "A host name"),
         (
+            !process.extra_hosts.is_empty(),
+            "extra_hosts",
+            "An entry in the hosts file",
+        ),
+        (
             process.init == Some(false),
             "init",
             "A program as process 1",

@@ -7,7 +7,7 @@ use std::net::Ipv4Addr;
 use domain_spec::app::device::Devices;
 use domain_spec::app::networking::{Lan, Networking};
 use domain_spec::app::oci::{Config, ProcessModel};
-use domain_spec::app::{AppSpec, Owner};
+use domain_spec::app::{AppSpec, HOST_GATEWAY, Owner};
 
 use crate::render::{File, Rendered, Target};
 use crate::stack::hosts;
@@ -38,13 +38,26 @@ pub(super) fn mount(rendered: &mut Rendered, spec: &AppSpec, target: &Target) {
     }
 }
 
+/// Whether [`file`] needs the address of the member.
+pub fn names_member(spec: &AppSpec) -> bool {
+    spec.workload
+        .process
+        .extra_hosts
+        .values()
+        .any(|address| address == HOST_GATEWAY)
+}
+
 /// Returns the file for an instance with this expanded config and these devices. A stack appends its names later.
+///
+/// `host-gateway` becomes `member`, the address on which the member forwards. Unlike in Docker, no published port
+/// answers at the address of the bridge.
 pub fn file(
     spec: &AppSpec,
     target: &Target,
     instance: &str,
     config: &Config,
     devices: &Devices,
+    member: Option<Ipv4Addr>,
 ) -> File {
     let nics = || {
         devices
@@ -77,10 +90,23 @@ pub fn file(
         Some((short, _)) => format!("{address} {name} {short}\n"),
         None => format!("{address} {name}\n"),
     });
+    let extra_lines = spec
+        .workload
+        .process
+        .extra_hosts
+        .iter()
+        .filter_map(|(name, address)| match address.as_str() {
+            HOST_GATEWAY => member.map(|member| format!("{member} {name}\n")),
+            address => Some(format!("{address} {name}\n")),
+        });
     File {
         path: hosts::path(spec).to_owned(),
         mode: 0o644,
         owner: Owner::ROOT,
-        content: format!("{STANDARD_LINES}{}", own_line.unwrap_or_default()).into(),
+        content: format!(
+            "{STANDARD_LINES}{}",
+            String::from_iter(own_line.into_iter().chain(extra_lines))
+        )
+        .into(),
     }
 }

@@ -1,6 +1,8 @@
 //! Prepares a stopped OCI container with what can only be computed once the instance exists: its hosts file, and the
 //! uid and gid of a user that is given by name.
 
+use std::net::Ipv4Addr;
+
 use domain_spec::app::AppSpec;
 use domain_spec::app::oci::UserName;
 use domain_workloads::render::{Files, Target, hosts};
@@ -11,6 +13,8 @@ use super::files;
 use crate::cluster::Cluster;
 use crate::context::fence::Fence;
 use crate::error::{Error, RolloutError};
+use crate::networking::uplink;
+use crate::snapshot::read_basic;
 
 /// The size limit in bytes for reading `/etc/passwd` and `/etc/group`.
 const MAX_SIZE: usize = 1 << 20;
@@ -56,10 +60,33 @@ pub(super) async fn prepare(
     if hosts::is_managed(spec, target) {
         let config = instance.expanded_config.unwrap_or_default();
         let devices = instance.expanded_devices.unwrap_or_default();
-        let file = hosts::file(spec, target, name, &config, &devices);
+        let mut member = None;
+        if hosts::names_member(spec) {
+            member = Some(member_address(cluster, name, &instance.location).await?);
+        }
+        let file = hosts::file(spec, target, name, &config, &devices, member);
         files::write(fence, name, &Files(vec![file])).await?;
     }
     Ok(())
+}
+
+/// Returns the address of the member at `location`. A single server has no entry among the members.
+async fn member_address(
+    cluster: &Cluster,
+    workload: &str,
+    location: &str,
+) -> Result<Ipv4Addr, Error> {
+    let listing = read_basic(cluster).await?.listing;
+    let member = listing
+        .urls
+        .contains_key(location)
+        .then(|| location.to_owned());
+    let address = Box::pin(uplink::own_address(cluster, &listing, &member)).await?;
+    let unknown = || RolloutError::HostsFile {
+        workload: workload.to_owned(),
+        reason: "its member has no IPv4 address for `host-gateway`. Write an address into `extra_hosts`",
+    };
+    Ok(address.ok_or_else(unknown)?)
 }
 
 /// Reads a file of the image. Treats anything but a regular file as empty.

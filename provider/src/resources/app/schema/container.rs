@@ -8,7 +8,7 @@ use crate::given::validate_no_nulls;
 use crate::resources::share;
 
 /// Returns the attributes of `workload` that configure the process and the in-memory file systems.
-pub(super) fn process() -> [Attribute; 11] {
+pub(super) fn process() -> [Attribute; 12] {
     let arguments = |name| {
         Attribute::list(name, Type::String)
             .optional()
@@ -28,6 +28,11 @@ pub(super) fn process() -> [Attribute; 11] {
         Attribute::string("hostname").optional().describe(
             "The host name of an OCI container, also in `$HOSTNAME`. The default is the name of the workload, which changes \
              with each generation. Other apps don't resolve this name; see `aliases`.",
+        ),
+        Attribute::map("extra_hosts", Type::String).optional().describe(
+            "Further names in `/etc/hosts` of an OCI container, such as `{ nas = \"192.168.1.5\" }`. The address \
+             `host-gateway` stands for that of the member on which the container is created. Its programs and the \
+             `service` ports without an `address` answer there.",
         ),
         Attribute::bool("init").optional().describe(
             "Whether the program of an OCI image runs under an init, which reaps orphans and sends `SIGTERM` to all \

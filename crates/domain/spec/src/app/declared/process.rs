@@ -1,14 +1,16 @@
 //! Validates the attributes that control how a workload's process starts and stops.
 
+use core::net::IpAddr;
 use core::time::Duration;
+use std::collections::BTreeMap;
 
 use super::health::attribute_path;
 use super::parse::{absolute_path, parsed};
-use super::workload::read_list;
+use super::workload::{read_list, read_map};
 use super::{Declared, DeclaredWorkload};
 use crate::app::keys::SHUTDOWN_TIMEOUT;
 use crate::app::oci::raw_lxc;
-use crate::app::process::argument_error;
+use crate::app::process::{HOST_GATEWAY, argument_error};
 use crate::app::{MAX_STOP_GRACE, Process};
 use crate::image::Image;
 use crate::value::duration;
@@ -51,6 +53,7 @@ pub fn read(workload: &DeclaredWorkload, issues: &mut Vec<Issue>) -> Option<Proc
     let hostname = workload
         .hostname
         .optional(|text| read_hostname(text, issues));
+    let extra_hosts = read_extra_hosts(workload, issues);
     let process = Process {
         entrypoint: entrypoint?,
         command: command?,
@@ -59,6 +62,7 @@ pub fn read(workload: &DeclaredWorkload, issues: &mut Vec<Issue>) -> Option<Proc
         stop_signal: stop_signal?,
         init: workload.init.optional(|init| Some(*init))?,
         hostname: hostname?,
+        extra_hosts: extra_hosts?,
     };
     if process.entrypoint.is_some() {
         issues.extend(process.check_program(None));
@@ -66,14 +70,44 @@ pub fn read(workload: &DeclaredWorkload, issues: &mut Vec<Issue>) -> Option<Proc
     Some(process)
 }
 
-fn read_hostname(text: &str, issues: &mut Vec<Issue>) -> Option<String> {
+fn read_extra_hosts(
+    workload: &DeclaredWorkload,
+    issues: &mut Vec<Issue>,
+) -> Option<BTreeMap<String, String>> {
+    for (name, address) in workload.extra_hosts.known().into_iter().flatten() {
+        let is_address = |text: &String| text == HOST_GATEWAY || text.parse::<IpAddr>().is_ok();
+        let detail = match address.known() {
+            _ if !has_only_labels(name) => {
+                format!("The name is {name:?}. Expected letters, digits, `-`, `_` and dots.")
+            }
+            Some(text) if !is_address(text) => format!(
+                "The address is {text:?}. Expected an IP address, or {HOST_GATEWAY:?} for that of the member."
+            ),
+            _ => continue,
+        };
+        let mut at = attribute_path(&["workload", "extra_hosts"]);
+        at.push(Step::Key(name.clone()));
+        issues.push(Issue::new(
+            at,
+            "An entry of `extra_hosts` is not valid",
+            detail,
+        ));
+    }
+    read_map(&workload.extra_hosts)
+}
+
+fn has_only_labels(text: &str) -> bool {
     let is_label = |label: &str| {
         label.starts_with(|first: char| first.is_ascii_alphanumeric())
             && label
                 .chars()
                 .all(|one| one.is_ascii_alphanumeric() || "-_".contains(one))
     };
-    if text.len() <= MAX_HOSTNAME_LENGTH && text.split('.').all(is_label) {
+    text.split('.').all(is_label)
+}
+
+fn read_hostname(text: &str, issues: &mut Vec<Issue>) -> Option<String> {
+    if text.len() <= MAX_HOSTNAME_LENGTH && has_only_labels(text) {
         return Some(text.to_owned());
     }
     issues.push(Issue::new(
@@ -196,6 +230,7 @@ pub(super) fn check_image(declared: &Declared, image: Option<&Image>, issues: &m
         ("stop_signal", workload.stop_signal.is_set()),
         ("init", workload.init.is_set()),
         ("hostname", workload.hostname.is_set()),
+        ("extra_hosts", workload.extra_hosts.is_set()),
     ] {
         if is_set {
             issues.push(Issue::new(

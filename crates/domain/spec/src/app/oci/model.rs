@@ -26,7 +26,7 @@ impl ProcessModel {
             return Self::Incus;
         }
         let (process, hash) = (&spec.workload.process, spec.unsized_hash());
-        if process.init.is_some() || process.hostname.is_some() {
+        if process.init.is_some() || process.hostname.is_some() || !process.extra_hosts.is_empty() {
             return Self::Docker;
         }
         match earlier.into_iter().find(|one| one.unsized_hash() == hash) {

@@ -90,6 +90,47 @@ fn all_faults_of_a_container_are_refused_at_once() {
 }
 
 #[test]
+fn a_size_without_its_unit_is_refused_wherever_it_stands() {
+    let text = |key, value: &str| map([(key, value.to_owned())]);
+    let declared = database(|app, workload| {
+        workload.config = text("limits.memory", "512m");
+        workload.devices = Given::Known([("root".to_owned(), text("size", "32"))].into());
+        workload.shm_size = known("256");
+        app.volumes = map([(
+            "data",
+            DeclaredVolume {
+                size: known("50"),
+                ..volume("/data")
+            },
+        )]);
+    });
+    let expected = [
+        ".workload.config[limits.memory]",
+        ".workload.devices[root][size]",
+        ".workload.shm_size",
+        ".volumes[data].size",
+    ];
+    assert_eq!(issue_paths(&declared), expected);
+}
+
+#[test]
+fn an_extra_host_needs_a_name_and_an_address() {
+    let hosts = [
+        ("a b", "10.0.0.1"),
+        ("host.docker.internal", "host-gateway"),
+        ("nas", "10.0.0.1 x"),
+        ("six", "fd00::1"),
+    ];
+    let declared = database(|_, workload| {
+        workload.extra_hosts = map(hosts.map(|(name, address)| (name, address.to_owned())));
+    });
+    assert_eq!(
+        issue_paths(&declared),
+        [".workload.extra_hosts[a b]", ".workload.extra_hosts[nas]"]
+    );
+}
+
+#[test]
 fn a_setting_and_its_raw_key_exclude_each_other() {
     let raw = |raw_lxc: &str| {
         database(|_, workload| {

@@ -55,12 +55,31 @@ fn the_host_name_never_resolves_to_loopback() {
             "db-g0",
             &config([]),
             &[("eth0".to_owned(), nic)].into(),
+            None,
         );
         assert_eq!(
             String::from_utf8_lossy(&file.content).lines().last(),
             Some(expected)
         );
     }
+}
+
+#[test]
+fn extra_hosts_get_their_address_or_that_of_the_member() {
+    let mut spec = app("x", ProcessModel::Docker);
+    assert!(!hosts::names_member(&spec));
+    spec.workload.process.extra_hosts = config([("host", "host-gateway"), ("nas", "fd00::1")]);
+    assert!(hosts::names_member(&spec));
+    let member = Some([192, 168, 1, 2].into());
+    let file = hosts::file(
+        &spec,
+        &Target::default(),
+        "db-g0",
+        &config([]),
+        &[].into(),
+        member,
+    );
+    assert!(file.content.ends_with(b"\n192.168.1.2 host\nfd00::1 nas\n"));
 }
 
 #[test]

@@ -35,18 +35,31 @@ pub enum DiskError {
 /// Writes a qcow2 or raw disk as qcow2 into the empty file `output`. The disk may be compressed with xz, gzip or zstd.
 pub fn to_qcow2(input: &mut dyn Read, output: &mut File) -> Result<(), DiskError> {
     let mut disk = compression::decompress(input).map_err(DiskError::Read)?;
-    let first = read_up_to(&mut disk, CLUSTER_SIZE).map_err(DiskError::Read)?;
+    let first = first_cluster(&mut disk)?;
     let whole = &mut first.as_slice().chain(disk);
     if first.starts_with(qcow2::MAGIC) {
-        qcow2::check_header(&first)?;
         for_each_cluster(whole, |cluster| output.write_all(cluster))
-    } else if first.get(510..512) == Some(&BOOT_SIGNATURE) {
+    } else {
         let mut writer = qcow2::Writer::new(output).map_err(DiskError::Write)?;
         for_each_cluster(whole, |cluster| writer.push(cluster))?;
         writer.finish().map_err(DiskError::Write)
-    } else {
-        Err(DiskError::UnknownFormat)
     }
+}
+
+/// Fails if the first bytes show that [`to_qcow2`] will refuse the input.
+pub fn check_format(input: &mut dyn Read) -> Result<(), DiskError> {
+    first_cluster(&mut compression::decompress(input).map_err(DiskError::Read)?).map(drop)
+}
+
+/// Reads the start of a qcow2 file or of a raw disk, and refuses anything else.
+fn first_cluster(disk: &mut dyn Read) -> Result<Vec<u8>, DiskError> {
+    let first = read_up_to(disk, CLUSTER_SIZE).map_err(DiskError::Read)?;
+    if first.starts_with(qcow2::MAGIC) {
+        qcow2::check_header(&first)?;
+    } else if first.get(510..512) != Some(&BOOT_SIGNATURE) {
+        return Err(DiskError::UnknownFormat);
+    }
+    Ok(first)
 }
 
 /// Returns a tar archive that has `yaml` as `metadata.yaml`.

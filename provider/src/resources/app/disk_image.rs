@@ -4,14 +4,17 @@ mod convert;
 mod error;
 mod source;
 
+use std::fs::File;
 use std::path::Path;
 
 use domain_spec::image::disk::{DiskImage, Source};
+use media::disk::DiskError;
 use reconcile::context::Context;
 use reconcile::image::disk::{self, Imported};
 use tfplugin::{Attribute, Diagnostic, Severity, Value};
 
 use super::model::declared;
+use crate::diagnose;
 
 /// Returns the attributes of `image` that describe a disk image.
 pub(super) fn attributes() -> [Attribute; 3] {
@@ -28,17 +31,46 @@ pub(super) fn attributes() -> [Attribute; 3] {
     ]
 }
 
-/// Warns if the file of a newly declared image is missing. Another resource may still create it.
+/// The endings of archives and disk formats that an import refuses.
+const FOREIGN_ENDINGS: [&str; 11] = [
+    ".7z", ".bz2", ".ova", ".tar", ".tar.gz", ".tar.xz", ".tgz", ".vdi", ".vhdx", ".vmdk", ".zip",
+];
+
+/// Warns of a newly declared image that the apply can't import. It is no error, because the cluster may have the image,
+/// and another resource may still write the file.
 pub(crate) fn check_plan(config: &Value, prior: &Value) -> Option<Diagnostic> {
-    let image = declared(config).disk_image()?;
-    let Source::File(path) = &image.source else {
-        return None;
+    let image = declared(config)
+        .disk_image()
+        .filter(|image| is_new(image, prior))?;
+    Some(check_source(&image.source)?.at("image"))
+}
+
+fn check_source(source: &Source) -> Option<Diagnostic> {
+    let error = match source {
+        Source::File(path) if !Path::new(path).exists() => {
+            let warning = Diagnostic::warning(format!("The disk image {path} doesn't exist"));
+            return Some(warning.detail("The apply needs this file, unless the cluster already has the image. Check `image.file`."));
+        }
+        // A pipe has its bytes only once.
+        Source::File(path) => {
+            let mut file = Path::new(path).is_file().then(|| File::open(path))?.ok()?;
+            media::disk::check_format(&mut file).err()?
+        }
+        Source::Url(url) => {
+            let url = url.expose().to_lowercase();
+            let path = url.split(['?', '#']).next()?;
+            FOREIGN_ENDINGS
+                .iter()
+                .any(|ending| path.ends_with(ending))
+                .then_some(DiskError::UnknownFormat)?
+        }
     };
-    (is_new(&image, prior) && !Path::new(path).exists()).then(|| {
-        Diagnostic::warning(format!("The disk image {path} doesn't exist"))
-            .detail("The apply needs this file, unless the cluster already has the image. Check `image.file`.")
-            .at("image")
-    })
+    let warning = Diagnostic::warning("The apply won't be able to import the disk image");
+    Some(warning.detail(format!(
+        "{}\n\n{}",
+        diagnose::describe(&error),
+        error::format_advice(&error)
+    )))
 }
 
 /// The result of [`import`]. Keep it until the apply ends, so that no other app deletes the image.
@@ -80,4 +112,28 @@ fn is_new(image: &DiskImage, prior: &Value) -> bool {
     declared(prior)
         .disk_image()
         .is_none_or(|before| before.checksum != image.checksum)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_plan_warns_of_an_archive() {
+        let url = |path: &str| {
+            Source::Url(
+                format!("https://example.org/{path}")
+                    .parse()
+                    .expect("a URL"),
+            )
+        };
+        assert!(check_source(&url("disk.ZIP?token=1")).is_some());
+        assert!(check_source(&url("disk.raw.xz?from=a.zip")).is_none());
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        let source = Source::File(file.path().display().to_string());
+        std::fs::write(&file, b"PK\x03\x04").expect("a write");
+        assert!(check_source(&source).is_some());
+        std::fs::write(&file, [&[0; 510][..], &[0x55, 0xaa]].concat()).expect("a write");
+        assert!(check_source(&source).is_none());
+    }
 }

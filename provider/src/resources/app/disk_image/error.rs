@@ -68,20 +68,24 @@ impl ImportError {
             Self::TemporaryFile { .. } => {
                 "The folder needs room for the unpacked image. Free some space, or set `XDG_CACHE_HOME` to another folder."
             }
-            Self::Format(
-                DiskError::BackingFile | DiskError::ExternalData | DiskError::Encrypted,
-            ) => {
-                "Incus needs one plain file with the whole disk. If you trust the image, make such a file with `qemu-img \
-                 convert -O qcow2`. Then set `image.file` and `image.checksum` for the result."
-            }
-            Self::Format(_) => {
-                "The provider unpacks only xz, gzip and zstd. Unpack a zip, tar or bzip2 file yourself. Convert another disk \
-                 format with `qemu-img convert -O qcow2 IMAGE disk.qcow2`. Then set `image.file` and `image.checksum` for \
-                 the result."
-            }
+            Self::Format(error) => format_advice(error),
             Self::Interrupted => "Apply again.",
         };
         Diagnostic::error(format!("Importing the disk image of app {app} failed"))
             .detail(format!("{}\n\n{advice}", diagnose::describe(self)))
+    }
+}
+
+pub(super) fn format_advice(error: &DiskError) -> &'static str {
+    match error {
+        DiskError::BackingFile | DiskError::ExternalData | DiskError::Encrypted => {
+            "Incus needs one plain file with the whole disk. If you trust the image, make such a file with `qemu-img \
+             convert -O qcow2`. Then set `image.file` and `image.checksum` for the result."
+        }
+        _ => {
+            "The provider unpacks only xz, gzip and zstd. Unpack a zip, tar or bzip2 file yourself. Convert another disk \
+             format with `qemu-img convert -O qcow2 IMAGE disk.qcow2`. Then set `image.file` and `image.checksum` for \
+             the result."
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! Keeps private files out of git.
+//! Completes the files that tell git what to leave out, and what to leave as it is.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -8,8 +8,12 @@ pub(crate) const FILE: &str = ".gitignore";
 
 /// Appends the `lines` that the file in `folder` lacks. Returns whether there were any.
 pub(crate) fn add(folder: &Path, lines: &str) -> io::Result<bool> {
-    let path = folder.join(FILE);
-    let old = match fs::read(&path) {
+    add_to(&folder.join(FILE), lines)
+}
+
+/// Like [`add`] for another file of git.
+pub(crate) fn add_to(path: &Path, lines: &str) -> io::Result<bool> {
+    let old = match fs::read(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
         bytes => String::from_utf8_lossy(&bytes?).into_owned(),
     };

@@ -80,7 +80,7 @@ locals {
   unused_domains = setsubtract(local.domains, flatten([for host in keys(var.sites) : [host, replace(host, "/^[^.]+/", "*")]]))
 
   lego_files = merge(
-    { "/certificates.sh" = { content = file("${path.module}/certificates.sh") } },
+    { "/certificates.sh" = { content = replace(file("${path.module}/certificates.sh"), "\r\n", "\n") } },
     local.root_certificate == null ? {} : { "/acme-root.crt" = { content = local.root_certificate } },
   )
   lego = !local.has_dns ? null : {

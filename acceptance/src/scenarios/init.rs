@@ -82,6 +82,10 @@ fn run(context: &Context) -> Result<()> {
         read(".gitignore").starts_with("mine\n.terraform/\n*.tfstate\n"),
         "git would get the state"
     );
+    ensure!(
+        read(".gitattributes") == "* -text\n",
+        "a clone could get other line endings"
+    );
     workspace
         .shell("$CTL init --upgrade; grep -x mine modules/proxy.old/main.tf; test -f modules/proxy/dns.tf")?
         .succeeded()?

@@ -80,19 +80,30 @@ impl Scaffold {
         );
     }
 
-    /// Writes all files, and completes the `.gitignore` of a project.
+    /// Writes all files, and completes the `.gitignore` and the `.gitattributes` of a project.
     pub(super) fn write(&mut self) -> Result<()> {
         let files = self.files.iter();
         let files = Vec::from_iter(files.map(|(path, text)| (path.into(), text.as_bytes())));
         new_files::write(&files)?;
-        let name = gitignore::FILE;
-        if self.has_project
-            && gitignore::add(Path::new(""), include_str!("gitignore"))
-                .map_err(|error| format!("{name} can't be written: {error}"))?
-        {
-            self.lines.push(format!(
-                "Wrote {name:19} keeps the state and private keys out of git"
-            ));
+        for (name, lines, purpose) in [
+            (
+                gitignore::FILE,
+                include_str!("gitignore"),
+                "keeps the state and private keys out of git",
+            ),
+            // With `core.autocrlf`, a clone would give the apps scripts and config files with CRLF.
+            (
+                ".gitattributes",
+                "* -text\n",
+                "keeps git from changing line endings",
+            ),
+        ] {
+            if self.has_project
+                && gitignore::add_to(Path::new(name), lines)
+                    .map_err(|error| format!("{name} can't be written: {error}"))?
+            {
+                self.lines.push(format!("Wrote {name:19} {purpose}"));
+            }
         }
         Ok(())
     }

@@ -164,9 +164,16 @@ fn usage(configuration: &Configuration, name: &str) -> String {
     if configuration.users(name).is_some() {
         return String::new();
     }
+    let upper = name.to_ascii_uppercase();
+    let is_for_backups =
+        ["BACKUP", "RESTIC"].iter().any(|word| upper.contains(word)) && upper.contains("PASS");
+    let (place, key) = if is_for_backups {
+        ("`backup`", "RESTIC_PASSWORD")
+    } else {
+        ("an app", upper.as_str())
+    };
     format!(
-        "\nTo use it in an app:\n  secrets_wo         = {{ {} = local.secrets.{name} }}\n  secrets_wo_version = local.secret_versions.{name}",
-        name.to_ascii_uppercase()
+        "\nTo use it in {place}:\n  secrets_wo         = {{ {key} = local.secrets.{name} }}\n  secrets_wo_version = local.secret_versions.{name}"
     )
 }
 
@@ -241,4 +248,18 @@ fn check_exist(folder: &Path, names: &[String]) -> Result<()> {
         missing.join(", ")
     )
     .into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_password_of_the_backups_gets_the_name_that_restic_reads() {
+        let usage = |name| usage(&Configuration::default(), name);
+        assert!(
+            usage("backup_password").contains("RESTIC_PASSWORD = local.secrets.backup_password")
+        );
+        assert!(usage("db_password").contains("DB_PASSWORD = local.secrets.db_password"));
+    }
 }

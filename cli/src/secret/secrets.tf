@@ -7,5 +7,5 @@ ephemeral "homelab_secrets" "project" {
 locals {
   secrets_file    = file("${path.module}/secrets.json")
   secrets         = ephemeral.homelab_secrets.project.values
-  secret_versions = jsondecode(local.secrets_file).versions
+  secret_versions = try(jsondecode(local.secrets_file).versions, {}) # The provider explains a damaged file.
 }

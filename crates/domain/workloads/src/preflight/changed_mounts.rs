@@ -302,7 +302,8 @@ pub fn ignored_files(spec: &AppSpec, before: &AppSpec) -> Vec<Issue> {
             element("files", path),
             format!("App {app} keeps its own version of {path:?}"),
             format!(
-                "The file has `write_once`. To replace it, run `homelabctl exec {app} -- rm {quoted}` before you apply."
+                "The file has `write_once`, so your change won't reach the app. If only you edit the file, remove `write_once`. \
+                 Otherwise run `homelabctl exec {app} -- rm {quoted}` before you apply."
             ),
         )
     };

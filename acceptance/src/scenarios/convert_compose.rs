@@ -2,6 +2,7 @@
 
 mod agreement;
 mod folder;
+mod hosts;
 mod joint;
 mod media;
 mod neighbours;
@@ -117,6 +118,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 40,
         tier: Tier::Scenarios,
         run: joint::shared_network,
+    },
+    Scenario {
+        name: "a_converted_app_resolves_its_extra_hosts",
+        proves: "An app reaches a published port of its member as `host.docker.internal`, and an address under a name of \
+                 `extra_hosts`. With the setting that gluetun gets, it has no IPv6 route.",
+        group: "convert",
+        needs: &[Need::Images],
+        seconds: 50,
+        tier: Tier::Scenarios,
+        run: hosts::run,
     },
     Scenario {
         name: "a_converted_app_keeps_its_data_and_secret_through_an_upgrade",

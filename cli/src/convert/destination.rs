@@ -63,6 +63,7 @@ async fn fill(
     let facts = timeout(CLUSTER_TIMEOUT, facts::known(cluster))
         .await
         .or(Err("Incus doesn't answer"))??;
+    destination.is_cluster = Some(facts.groups.is_some());
     let pool = facts.pools.get(&facts.storage_pool);
     destination.has_cheap_snapshots = pool.map(|pool| is_copy_on_write(&pool.driver));
     let answers: Vec<_> = stream::iter(images)

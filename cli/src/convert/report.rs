@@ -9,7 +9,12 @@ use crate::output::{Palette, plain};
 
 /// Lists the diagnostics by severity. If there are errors, lists only those.
 pub(crate) fn format(report: &Report, palette: &Palette) -> String {
-    let diagnostics = Vec::from_iter(report.iter());
+    list(Vec::from_iter(report.iter()), palette)
+}
+
+/// Like [`format`] for the diagnostics of several reports.
+pub(super) fn list(mut diagnostics: Vec<&Diagnostic>, palette: &Palette) -> String {
+    diagnostics.sort();
     let mut text = String::new();
     for section in diagnostics.chunk_by(|left, right| left.severity == right.severity) {
         let severity = section[0].severity;
@@ -32,20 +37,23 @@ pub(crate) fn format(report: &Report, palette: &Palette) -> String {
     text
 }
 
-/// Prints a message once for all its lines in a file: `compose.yaml:4,9`.
+/// Prints a message once for all its lines and files: `a/compose.yaml:4,9, b/compose.yaml:7`.
 fn group<'a>(diagnostics: &[&'a Diagnostic]) -> Vec<(String, &'a str)> {
-    let (mut groups, mut positions) = (Vec::<(String, &str)>::new(), HashMap::new());
+    let (mut groups, mut latest) = (Vec::<(String, &str)>::new(), HashMap::new());
     for Diagnostic {
         location, message, ..
     } in diagnostics
     {
-        let position = *positions
-            .entry((&location.file, message))
-            .or_insert(groups.len());
-        match (groups.get_mut(position), location.line) {
-            (Some((places, _)), Some(line)) => places.push_str(&format!(",{line}")),
-            (Some(_), None) => {}
-            (None, _) => groups.push((location.to_string(), message)),
+        let Some((position, file)) = latest.get_mut(message) else {
+            latest.insert(message, (groups.len(), &location.file));
+            groups.push((location.to_string(), message));
+            continue;
+        };
+        let places = &mut groups[*position].0;
+        if std::mem::replace(file, &location.file) != &location.file {
+            let _ = write!(places, ", {location}");
+        } else if let Some(line) = location.line {
+            let _ = write!(places, ",{line}");
         }
     }
     groups

@@ -13,6 +13,9 @@ use crate::output::{Palette, plain};
 /// The kinds of entries that a section shows.
 const SHOWN: usize = 8;
 
+/// The full report has an entry only once if this many projects have it.
+const COMMON: usize = 3;
+
 /// Lists the first error of each project, and the most frequent warnings and tasks.
 pub(crate) fn short(batch: &Batch, palette: &Palette) -> String {
     let (failed, converted): (Vec<_>, Vec<_>) = batch
@@ -59,17 +62,40 @@ pub(crate) fn short(batch: &Batch, palette: &Palette) -> String {
     text
 }
 
-/// Lists everything, project by project.
+/// Lists everything: first what many projects have in common, and then the rest, project by project.
 pub(crate) fn full(batch: &Batch, palette: &Palette) -> String {
-    let mut text = report::format(&batch.conversion.report, palette);
+    let converted = batch
+        .projects
+        .iter()
+        .filter(|(_, report)| !report.has_errors());
+    let mut users = BTreeMap::<&str, BTreeSet<usize>>::new();
+    for (project, (_, report)) in converted.clone().enumerate() {
+        for entry in report.iter() {
+            users.entry(&entry.message).or_default().insert(project);
+        }
+    }
+    let is_common = |entry: &Diagnostic| {
+        entry.severity != Severity::Error
+            && users
+                .get(entry.message.as_str())
+                .is_some_and(|projects| projects.len() >= COMMON)
+    };
+    let common = converted
+        .flat_map(|(_, report)| report.iter())
+        .filter(|entry| is_common(entry));
+    let mut text = report::list(
+        batch.conversion.report.iter().chain(common).collect(),
+        palette,
+    );
     for (file, own) in &batch.projects {
-        let heading = format!("== {}", plain(&file.to_string_lossy()));
-        let _ = write!(
-            text,
-            "{}\n\n{}",
-            palette.heading.apply_to(heading),
-            report::format(own, palette)
+        let rest = report::list(
+            own.iter().filter(|entry| !is_common(entry)).collect(),
+            palette,
         );
+        if !rest.is_empty() {
+            let heading = format!("== {}", plain(&file.to_string_lossy()));
+            let _ = write!(text, "{}\n\n{rest}", palette.heading.apply_to(heading));
+        }
     }
     text
 }
@@ -94,6 +120,15 @@ pub(crate) fn counts(batch: &Batch) -> String {
     }
     if converted < new {
         text.push_str(" Fix the errors and run the command again to add the rest.");
+    }
+    if !batch.unprotected.is_empty() {
+        let _ = write!(
+            text,
+            "\nSnapshots and backups leave out data of {} of {} apps and jobs, because it stays on the member: {}.",
+            batch.unprotected.len(),
+            batch.services.len(),
+            batch.unprotected.join(", ")
+        );
     }
     text
 }
@@ -152,7 +187,33 @@ fn kind(message: &str) -> Vec<&str> {
 
 #[cfg(test)]
 mod tests {
-    use super::kind;
+    use convert::compose;
+
+    use super::*;
+
+    #[test]
+    fn the_full_report_has_what_many_projects_share_only_once() {
+        let folder = tempfile::tempdir().expect("a folder");
+        for name in ["a", "b", "c"] {
+            let text = format!("services: {{{name}: {{image: a, pid: host}}}}");
+            std::fs::write(folder.path().join(format!("{name}.yaml")), text).expect("a file");
+        }
+        let Ok(compose::Input::Projects(found)) =
+            compose::discover(&[folder.path().to_owned()], false)
+        else {
+            panic!("expected a folder of projects")
+        };
+        let batch = compose::convert_all(found, &compose::Options::default()).expect("a batch");
+        let text = full(&batch, &Palette::new(false));
+        let lines = Vec::from_iter(
+            text.lines()
+                .filter(|line| line.contains("`pid` is left out")),
+        );
+        assert!(
+            matches!(lines[..], [line] if line.contains("a.yaml:1, ") && line.contains("c.yaml:1: ")),
+            "{text}"
+        );
+    }
 
     #[test]
     fn messages_that_differ_only_in_names_are_of_one_kind() {

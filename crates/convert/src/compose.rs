@@ -4,7 +4,7 @@
 
 // Values, which know nothing of a project.
 mod cache;
-mod conceal;
+
 mod converted;
 mod docker;
 mod label;
@@ -13,9 +13,9 @@ mod options;
 mod paths;
 mod secrets;
 mod text;
-mod variables;
 
 // What the projects of one output folder share.
+mod conceal;
 mod existing;
 mod exports;
 mod facts;
@@ -23,6 +23,7 @@ mod grouping;
 mod neighbours;
 mod output_folder;
 mod stack;
+mod variables;
 
 // One project: its state, its files and its services.
 mod app;
@@ -34,7 +35,9 @@ mod naming;
 mod command;
 mod dependencies;
 mod devices;
+mod engine;
 mod environment;
+mod extra_hosts;
 mod files;
 mod health;
 mod isolation;

@@ -49,9 +49,13 @@ impl Expr {
         }
     }
 
+    pub(crate) fn to_code(&self) -> String {
+        write::expression(self, "")
+    }
+
     /// Whether both are written in the same way.
     pub(crate) fn is_same(&self, other: &Expr) -> bool {
-        write::expression(self, "") == write::expression(other, "")
+        self.to_code() == other.to_code()
     }
 
     pub(crate) fn list<T: Into<Expr>>(items: impl IntoIterator<Item = T>) -> Self {

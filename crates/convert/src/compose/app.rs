@@ -65,6 +65,10 @@ pub(super) struct App<'a> {
     pub(super) secret_names: Names,
     /// The first setting that only one member can satisfy.
     pub(super) member_setting: Option<Location>,
+    /// The hosts at which its settings expect a Docker engine.
+    pub(super) engines: Vec<(String, Location)>,
+    /// Whether a setting has the name `host.docker.internal`.
+    pub(super) names_docker_host: bool,
     pub(super) volumes: Vec<ConvertedVolume>,
     /// The paths in the container whose source is one of the user's on the member.
     pub(super) member_paths: Vec<String>,
@@ -101,6 +105,8 @@ impl<'a> App<'a> {
             device_names,
             secret_names: Names::default(),
             member_setting: None,
+            engines: Vec::new(),
+            names_docker_host: false,
             volumes: Vec::new(),
             member_paths: Vec::new(),
         })
@@ -170,6 +176,21 @@ impl<'a> App<'a> {
 
     pub(super) fn bind_to_member(&mut self, location: &Location) {
         self.member_setting.get_or_insert_with(|| location.clone());
+    }
+
+    /// Returns the error for a service that needs Docker's API. `reason` says how it reaches that.
+    pub(super) fn refuse_docker(&self, location: &Location, reason: &str) -> Diagnostic {
+        let mut names = self.raw_image().split(['/', ':', '@']);
+        let alternative = if names.any(|name| matches!(name, "traefik" | "caddy-docker-proxy")) {
+            "The module `proxy` takes over its routes. Remove the service"
+        } else {
+            "Remove the line if the app works without Docker"
+        };
+        self.refuse(
+            location,
+            &format!("{reason}, and Incus has no Docker engine"),
+            alternative,
+        )
     }
 
     /// Returns the image as the file has it, or "" if it has none.

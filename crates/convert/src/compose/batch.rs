@@ -13,7 +13,7 @@ use super::options::{Layout, Options};
 use super::output_folder::OutputFolder;
 use super::run::{self, Batch, RESERVED_FILES};
 use crate::hcl;
-use crate::report::{Location, Report};
+use crate::report::{Location, Report, Severity};
 use survey::Survey;
 
 /// The limit for a name that the converter makes up. It leaves room for a number, and for the name of a service.
@@ -41,6 +41,14 @@ pub fn convert_all(found: SearchResult, options: &Options) -> Result<Batch, Repo
         survey.earlier = output.sources.get(&survey.identity).cloned();
     }
     let (mut batch, fates) = convert_new(surveys, options, &output, report, &mut cache)?;
+    if batch
+        .services
+        .iter()
+        .any(|service| !service.volumes.is_empty())
+    {
+        let out = Location::of_file(options.out.as_deref().unwrap_or(Path::new(".")));
+        batch.conversion.report.add_urgent(Severity::Todo, &out, "The new volumes are empty. For projects that Docker still runs, `homelabctl migrate` converts them and copies their data, instead of this command. Otherwise the full report has the commands for each volume.");
+    }
     batch.unchanged = fates
         .iter()
         .filter(|fate| matches!(fate, Fate::Earlier(_)))

@@ -7,6 +7,7 @@ use domain_spec::app::argument_error;
 use super::app::App;
 use super::conceal::{KnownSecrets, conceal_arguments};
 use super::context::Context;
+use super::engine;
 use super::text::Text;
 use crate::hcl::{Expr, Object};
 use crate::report::{Location, Result};
@@ -60,7 +61,8 @@ impl CommandLine {
         context: &mut Context<'_>,
     ) -> Result<()> {
         for word in &mut self.words {
-            *word = known.conceal(word, &self.location, &mut context.variables);
+            *word = known.conceal(word, "The command", &self.location, &mut context.variables);
+            engine::read(app, "", word, &self.location, context);
         }
         self.move_tunnel_token(app, context);
         let comment = self.move_secrets(app, context)?;

@@ -75,15 +75,19 @@ impl KnownSecrets {
         )
     }
 
+    /// `what` names the text in the report.
     pub(super) fn conceal(
         &self,
         text: &Text,
+        what: &str,
         origin: &Location,
         variables: &mut Variables,
     ) -> Text {
         let text = variables.refresh(text);
         text.replace(self.find(text.as_str()), |secret| {
-            variables.conceal_part(&secret, "secret", origin)
+            let hidden = variables.conceal_part(&secret, "secret", origin);
+            variables.note_repetition(&hidden, what, origin);
+            hidden
         })
     }
 
@@ -94,7 +98,7 @@ impl KnownSecrets {
             || text.lines().any(is_login)
     }
 
-    /// Skips a short value inside a longer word.
+    /// Skips a short value inside a longer word, and a plain word in a path.
     fn find(&self, text: &str) -> impl Iterator<Item = std::ops::Range<usize>> {
         let is_word = |letter: char| letter.is_alphanumeric() || letter == '_';
         let matches = self
@@ -103,10 +107,24 @@ impl KnownSecrets {
             .flat_map(move |automaton| automaton.find_iter(text))
             .map(|found| found.range());
         matches.filter(move |range| {
-            range.len() >= 8
-                || !text[..range.start].ends_with(is_word)
-                    && !text[range.end..].starts_with(is_word)
+            let is_whole =
+                !text[..range.start].ends_with(is_word) && !text[range.end..].starts_with(is_word);
+            (range.len() >= 8 || is_whole) && !is_folder_name(text, range)
         })
+    }
+}
+
+/// Whether `range` is a plain word in an absolute path. The path must not change with a password that is the same word.
+fn is_folder_name(text: &str, range: &std::ops::Range<usize>) -> bool {
+    let is_in_path = |letter: char| letter.is_alphanumeric() || "/._-".contains(letter);
+    let before = &text[..range.start];
+    let is_word = range.len() <= 12
+        && text[range.clone()]
+            .chars()
+            .all(|letter| letter.is_ascii_lowercase());
+    is_word && before.ends_with('/') && {
+        let path = &before[before.trim_end_matches(is_in_path).len()..];
+        path.starts_with('/') && !path.starts_with("//")
     }
 }
 

@@ -66,6 +66,8 @@ pub(super) struct Output {
     pub(super) copies: BTreeMap<PathBuf, Vec<u8>>,
     pub(super) exports: Exports,
     pub(super) services: Vec<ConvertedService>,
+    /// The services whose own data stays on the member.
+    pub(super) unprotected: BTreeSet<String>,
 }
 
 impl<'a> Context<'a> {
@@ -238,18 +240,9 @@ impl<'a> Context<'a> {
         let mut pairs = Vec::new();
         for (key, value) in entries(node) {
             let pair = self.pair(key, value);
-            pairs.extend(
-                self.report
-                    .ok(pair)
-                    .map(|pair| (pair, value.tag.as_deref() == Some("reset"))),
-            );
+            pairs.extend(self.report.ok(pair));
         }
-        let pairs = last_wins(pairs, |(pair, _)| pair.key.clone());
-        pairs
-            .into_iter()
-            .filter(|(_, is_reset)| !is_reset)
-            .map(|(pair, _)| pair)
-            .collect()
+        last_wins(pairs, |pair| pair.key.clone())
     }
 
     fn pair(&mut self, key: Option<&str>, node: &Node) -> Result<Pair> {
@@ -283,6 +276,7 @@ pub(super) fn entries(node: &Node) -> Vec<(Option<&str>, &Node)> {
         Value::Sequence(items) => items.iter().flat_map(entries).collect(),
         Value::Mapping(all) => all
             .iter()
+            .filter(|(_, value)| value.tag.as_deref() != Some("reset"))
             .map(|(key, value)| (Some(&**key), value))
             .collect(),
     }

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::app::App;
-use super::context::Context;
+use super::context::{Context, last_wins};
 use super::settings::clean_path;
 use super::text::Text;
 use crate::hcl::{Attribute, Object};
@@ -56,7 +56,23 @@ const FOLDERS: [&str; 7] = [
 
 pub(super) fn convert(app: &mut App<'_>, context: &mut Context<'_>) {
     if let Some(list) = app.fields.take("devices") {
-        context.each(list, |node, context| read(app, node, context));
+        let mut devices = Vec::new();
+        context.each(list, |node, context| {
+            read(app, node, context).map(|device| devices.extend(device))
+        });
+        for device in last_wins(devices, |device| {
+            context.variables.describe_unknown(&device.target)
+        }) {
+            let result = add(
+                app,
+                &device.source,
+                &device.target,
+                device.is_read_only,
+                &device.location,
+                context,
+            );
+            context.report.ok(result);
+        }
     }
     app.fields
         .take("gpus")
@@ -74,7 +90,15 @@ pub(super) fn convert(app: &mut App<'_>, context: &mut Context<'_>) {
     });
 }
 
-fn read(app: &mut App<'_>, node: &Node, context: &mut Context<'_>) -> Result<()> {
+struct Device {
+    source: Text,
+    target: Text,
+    is_read_only: bool,
+    location: Location,
+}
+
+/// Returns `None` for an NVIDIA GPU, which it adds to the app.
+fn read(app: &mut App<'_>, node: &Node, context: &mut Context<'_>) -> Result<Option<Device>> {
     let mut parts = match Fields::of(node) {
         Ok(mut fields) => {
             let parts = ["source", "target", "permissions"]
@@ -99,10 +123,14 @@ fn read(app: &mut App<'_>, node: &Node, context: &mut Context<'_>) -> Result<()>
     match &parts[..] {
         [name] if name.as_str().starts_with("nvidia.com/gpu") => {
             nvidia(app, node, context);
-            Ok(())
+            Ok(None)
         }
-        [source] => add(app, source, source, is_read_only, &node.location, context),
-        [source, target] => add(app, source, target, is_read_only, &node.location, context),
+        [source @ target] | [source, target] => Ok(Some(Device {
+            source: source.clone(),
+            target: target.clone(),
+            is_read_only,
+            location: node.location.clone(),
+        })),
         _ => Err(node.error("Expected a device such as `/dev/ttyUSB0:/dev/ttyUSB0`.")),
     }
 }

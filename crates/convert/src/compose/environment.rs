@@ -5,12 +5,12 @@ mod json;
 
 use super::app::App;
 use super::conceal::{KnownSecrets, conceal_places};
-use super::context::dotenv::{self, Format, Pair};
+use super::context::dotenv::{self, Format, Locals, Pair};
 use super::context::interpolate::Scope;
 use super::context::{Context, entries, last_wins};
-use super::network;
 use super::secrets::{Program, is_secret};
 use super::variables::VariableKind;
+use super::{engine, network};
 use crate::report::{Location, Result};
 use crate::yaml::{Fields, Node, Value};
 
@@ -43,69 +43,81 @@ pub(super) fn read(app: &mut App<'_>, context: &mut Context<'_>) -> Vec<Pair> {
     declared.pairs
 }
 
-/// A key without a value inherits one from the shell or from `.env`.
+/// Reads `environment` before the files, because they can use its values.
 pub(super) fn declared(service: &Node, context: &mut Context<'_>) -> Declared {
-    let (mut pairs, mut missing) = (Vec::new(), Vec::new());
-    if let Some(files) = service.get("env_file") {
-        context.each(files, |file, context| {
-            read_file(file, &mut missing, context).map(|more| pairs.extend(more))
+    let mut own = service
+        .get("environment")
+        .map(|node| context.pairs(node))
+        .unwrap_or_default();
+    inherit(&mut own, &Scope::new(), context);
+    let mut files = Vec::new();
+    if let Some(list) = service.get("env_file") {
+        context.each(list, |node, context| {
+            EnvFile::of(node, context).map(|file| files.push(file))
         });
     }
-    if let Some(node) = service.get("environment") {
-        pairs.extend(context.pairs(node));
-    }
-    let mut pairs = last_wins(pairs, |pair| pair.key.clone());
-    for Pair {
-        key,
-        value,
-        location,
-    } in pairs.iter_mut().filter(|pair| pair.value.is_none())
-    {
-        let inherited = context.lookup(key, &Scope::new(), location);
-        *value = context.report.ok(inherited).flatten();
-        if value.is_none() {
-            context.report.ignore(
-                location,
-                "A variable without a value stays unset, as in Compose.",
-            );
+    let (mut pairs, mut missing, mut locals) = (Vec::new(), Vec::new(), Locals::fixed(&own));
+    for file in last_wins(files, |file| file.path.clone()) {
+        let path = context.options.folder().join(&file.path);
+        if context.is_exhausted() {
+            break;
+        } else if context.options.files().metadata(&path).is_ok() {
+            let more = dotenv::read(&path, file.format, &mut locals, context);
+            let mut more = context.report.ok(more).unwrap_or_default();
+            inherit(&mut more, &locals.values, context);
+            pairs.extend(more);
+        } else if file.is_required {
+            missing.push((file.path, file.location));
+        } else {
+            context
+                .report
+                .ignore(&file.location, "The optional file is missing.");
         }
+    }
+    pairs.extend(own);
+    let pairs = last_wins(pairs, |pair| pair.key.clone());
+    for pair in pairs.iter().filter(|pair| pair.value.is_none()) {
+        context.report.ignore(
+            &pair.location,
+            "A variable without a value stays unset, as in Compose.",
+        );
     }
     Declared { pairs, missing }
 }
 
-fn read_file(
-    node: &Node,
-    missing: &mut Vec<(String, Location)>,
-    context: &mut Context<'_>,
-) -> Result<Vec<Pair>> {
-    let (mut path, mut is_required, mut format) = (Some(node), true, Format::Compose);
-    if let Ok(mut fields) = Fields::of(node) {
-        path = fields.take("path");
-        is_required = fields
-            .take("required")
-            .map_or(Ok(true), |flag| context.flag(flag))?;
-        if fields.take("format").is_some() {
-            format = Format::Raw;
-        }
-        fields.finish(&mut context.report);
+/// Gives each key without a value that of the shell, of `.env` or of `local`.
+fn inherit(pairs: &mut [Pair], local: &Scope, context: &mut Context<'_>) {
+    for pair in pairs.iter_mut().filter(|pair| pair.value.is_none()) {
+        let inherited = context.lookup(&pair.key, local, &pair.location);
+        pair.value = context.report.ok(inherited).flatten();
     }
-    let path = context.value(path.ok_or_else(|| node.error("The entry has no `path`."))?)?;
-    let file = context.options.folder().join(&path);
-    if context.is_exhausted() {
-        return Ok(Vec::new());
-    } else if context.options.files().metadata(&file).is_ok() {
-        return dotenv::read(&file, format, context);
-    } else if is_required {
-        missing.push((path, node.location.clone()));
-    } else {
-        context
-            .report
-            .ignore(&node.location, "The optional file is missing.");
-    }
-    Ok(Vec::new())
 }
 
-/// Warns of unquoted values that Compose reads as a number or a boolean, and then prints in another way.
+/// An entry of `env_file`.
+struct EnvFile {
+    path: String,
+    is_required: bool,
+    format: Format,
+    location: Location,
+}
+
+impl EnvFile {
+    fn of(node: &Node, context: &mut Context<'_>) -> Result<Self> {
+        let [mut path, mut required, mut format] = [Some(node), None, None];
+        if let Ok(mut fields) = Fields::of(node) {
+            [path, required, format] = ["path", "required", "format"].map(|key| fields.take(key));
+            fields.finish(&mut context.report);
+        }
+        Ok(Self {
+            path: context.value(path.ok_or_else(|| node.error("The entry has no `path`."))?)?,
+            is_required: required.map_or(Ok(true), |flag| context.flag(flag))?,
+            format: format.map_or(Format::Compose, |_| Format::Raw),
+            location: node.location.clone(),
+        })
+    }
+}
+
+/// Warns of unquoted values that Compose reads as a number, a date or a boolean, and then prints in another way.
 fn warn_of_numbers(environment: &Node, context: &mut Context<'_>) {
     for (key, node) in entries(environment) {
         let (
@@ -129,9 +141,14 @@ fn warn_of_numbers(environment: &Node, context: &mut Context<'_>) {
             }
             Err(_) => {
                 matches!(&**text, "True" | "TRUE" | "False" | "FALSE")
+                    || ["0x", "0o", "0b"]
+                        .iter()
+                        .filter_map(|base| text.strip_prefix(base))
+                        .any(|digits| i64::from_str_radix(digits, 16).is_ok())
                     || text
-                        .strip_prefix("0x")
-                        .is_some_and(|hex| i64::from_str_radix(hex, 16).is_ok())
+                        .split('-')
+                        .map(|part| part.parse::<u16>().map_or(0, |_| part.len()))
+                        .eq([4, 2, 2])
             }
         };
         if is_respelled {
@@ -195,7 +212,8 @@ pub(super) fn write(
             context.report.error(&location, "The name of the variable is not valid. Write `NAME=value` without spaces, and set each variable that the name has.");
             continue;
         }
-        let mut value = known.conceal(&value, &location, &mut context.variables);
+        let mut value = known.conceal(&value, &key, &location, &mut context.variables);
+        engine::read(app, &key, &value, &location, context);
         network::warn_of_docker_dns(value.as_str(), &location, context);
         if let Some(line) = json::on_one_line(&value) {
             value = line;

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+use super::variables::sharing;
 use crate::outline::{self, Block};
 
 /// The name of the proxy's app, and of the network on which it reaches its sites.
@@ -37,6 +38,8 @@ pub(super) struct Existing {
     pub(super) has_plain_routes: bool,
     pub(super) has_proxy_variable: bool,
     pub(super) has_proxy_output: bool,
+    /// The variables that several projects may use → their defaults.
+    pub(super) shared_variables: BTreeMap<String, String>,
     files: BTreeSet<String>,
     /// The labels of all private networks.
     labels: BTreeSet<String>,
@@ -143,6 +146,10 @@ impl Existing {
                 self.has_plain_routes |= code("routes").contains("homelab_private_network.")
             }
             (["variable", "proxy_address"], _) => self.has_proxy_variable = true,
+            (["variable", name], _) if name.starts_with(sharing::PREFIX) => {
+                self.shared_variables
+                    .insert((*name).to_owned(), code("default").to_owned());
+            }
             (["output", "proxy"], _) => self.has_proxy_output = true,
             _ => {}
         }

@@ -12,6 +12,8 @@ use crate::hcl::Block;
 pub(super) struct Exports {
     pub(super) facts: BTreeSet<Fact>,
     pub(super) files: BTreeMap<String, Vec<Block>>,
+    /// The variables that it shares with other projects, by name.
+    pub(super) variables: BTreeMap<String, Block>,
     /// Its variables without a default, and those of `files`.
     pub(super) required: Vec<RequiredVariable>,
     /// The absolute paths in `facts` that the Compose file has as relative ones.

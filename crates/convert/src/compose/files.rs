@@ -8,10 +8,10 @@ pub(super) use declared::Declarations;
 
 use super::app::App;
 use super::context::Context;
-use super::network;
 use super::secrets::is_secret;
 use super::text::Text;
 use super::variables::VariableKind;
+use super::{engine, network};
 use crate::hcl::{Expr, Object, identifier};
 use crate::input::{self, Files, LocalFiles};
 use crate::report::{Diagnostic, Location, Result};
@@ -35,7 +35,7 @@ pub(super) fn add(
 /// Returns the path on the machine of the input that a path of the Compose file stands for.
 pub(super) fn local_path(source: &Text, context: &Context<'_>) -> Option<PathBuf> {
     let path = source.known()?;
-    match path.strip_prefix("~/") {
+    match path.strip_prefix("~/").or((path == "~").then_some("")) {
         Some(rest) => Some(Path::new(context.setting("HOME")?).join(rest)),
         None => Some(context.options.folder().join(path)),
     }
@@ -60,6 +60,7 @@ pub(super) fn from_path(
     let text = str::from_utf8(&bytes).ok();
     network::warn_of_docker_dns(text.unwrap_or_default(), location, context);
     let files = context.options.files();
+    engine::read_file(app, text.unwrap_or_default(), location, context);
     let private = private_access(files, &path);
     // With a strict umask, others can't read the Compose file either.
     let is_kept_private =

@@ -4,6 +4,7 @@
 
 mod names;
 mod networks;
+mod viewers;
 mod volumes;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -13,6 +14,7 @@ use super::facts::Index;
 use super::label::host_label;
 use crate::hcl::Names;
 pub(super) use networks::NetworkOwner;
+use viewers::Viewers;
 use volumes::Overlap;
 pub(super) use volumes::{MountKind, STACK_VOLUME, VolumeClaim};
 
@@ -70,6 +72,7 @@ pub(super) struct Grouping {
     stacks: HashMap<String, JointStack>,
     /// By the project and the container whose network it uses.
     networks: HashMap<(String, String), NetworkOwner>,
+    pub(super) viewers: Viewers,
 }
 
 impl Grouping {
@@ -80,9 +83,13 @@ impl Grouping {
         all: &Index,
         existing: &Existing,
     ) -> Self {
-        let mut grouping = Self::default();
+        let (overlaps, viewers) = volumes::overlaps(projects, earlier, existing);
+        let mut grouping = Self {
+            viewers,
+            ..Self::default()
+        };
         let mut joint = Vec::new();
-        for overlap in volumes::overlaps(projects, earlier, existing) {
+        for overlap in overlaps {
             if overlap.obstacle.is_none() && (overlap.projects.len() > 1 || overlap.stack.is_some())
             {
                 joint.push(overlap);

@@ -95,6 +95,7 @@ fn parse_test(test: &Node, context: &mut Context<'_>) -> Result<Test> {
         Some(("CMD", rest)) => rest.to_vec(),
         Some(("CMD-SHELL", rest)) => [&["/bin/sh".into(), "-c".into()], rest].concat(),
         Some(("NONE", _)) => return Ok(Test::Disabled),
+        None => return Ok(Test::OfImage),
         _ => return Err(test.error("The list of `test` must begin with CMD, CMD-SHELL or NONE.")),
     };
     Ok(Test::Command(command))
@@ -174,7 +175,7 @@ fn exec(
     let mut words = Vec::from_iter(
         command
             .iter()
-            .map(|word| known.conceal(word, location, &mut context.variables)),
+            .map(|word| known.conceal(word, "The health check", location, &mut context.variables)),
     );
     if words.iter().any(|word| context.variables.has_secret(word))
         && !shell::move_script_secrets(&mut words, app, context)

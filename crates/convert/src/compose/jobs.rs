@@ -110,7 +110,7 @@ fn drop_server_settings(job: &mut App<'_>, context: &mut Context<'_>) {
         &mut context.report,
     );
     job.fields.ignore(
-        &["labels"],
+        &["labels", "label_file"],
         "Labels have no effect on a job, and no route leads to it.",
         &mut context.report,
     );

@@ -33,12 +33,6 @@ pub(super) fn join(stack: Stack, joint: &JointStack, context: &mut Context<'_>) 
     if let Some(existing) = context.neighbours.existing.stacks.get(name) {
         return report_missing(&stack, existing, &file, context);
     }
-    if let Some(location) = &stack.member_setting {
-        context.report.todo(
-            location,
-            format!("Check the variable `{}`. {MEMBER}", stack.member_variable()),
-        );
-    }
     context.output.exports.stack = Some(stack);
 }
 

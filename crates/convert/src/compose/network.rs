@@ -13,7 +13,7 @@ pub(super) use names::avoid_taken;
 pub(super) use private::PrivateNetworks;
 
 use super::app::App;
-use super::context::{Context, entries};
+use super::context::{Context, entries, last_wins};
 use super::text::Text;
 use crate::hcl::{Expr, Object};
 use crate::report::{Location, Result};
@@ -94,6 +94,7 @@ fn convert_dns(app: &mut App<'_>, context: &mut Context<'_>) {
                 .into_iter()
                 .map(|(_, item)| context.text(item))
                 .collect::<Result<Vec<_>>>()?;
+            let values = last_wins(values, |value| context.variables.describe_unknown(value));
             if key == "dns" && app.body.get("lan").is_some() {
                 let servers = values.iter().map(|one| context.public(one, &node.location));
                 let servers = Expr::List(servers.collect::<Result<_>>()?);

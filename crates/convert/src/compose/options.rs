@@ -97,6 +97,8 @@ pub enum Layout {
 pub struct Destination {
     /// Whether a snapshot in the pool copies no data. `None` if the pool is unknown.
     pub has_cheap_snapshots: Option<bool>,
+    /// `None` if Incus has not answered.
+    pub is_cluster: Option<bool>,
     /// Each of [`Conversion::images`](crate::Conversion::images) that could be read.
     pub images: BTreeMap<String, ImageConfig>,
 }

@@ -47,6 +47,8 @@ pub(super) fn convert(apps: &mut [App<'_>], context: &mut Context<'_>) {
             let result = add(app, &mapping, &mut ports, context);
             context.report.ok(result);
         }
+        // A range may overlap with another entry.
+        let ports = last_wins(ports, Expr::to_code);
         if !ports.is_empty() && app.body.get("lan").is_some() {
             app.body
                 .child("lan")

@@ -6,10 +6,10 @@ use super::docker::RUNNING;
 use super::label::host_label;
 use super::options::Layout;
 use super::stack::{self, Stack};
-use super::variables::VariableKind;
+use super::variables::{VariableKind, sharing};
 use super::{
-    dependencies, devices, health, isolation, jobs, joint_stack, limits, network, ports,
-    privileges, process, protection, routes, select, settings, storage,
+    dependencies, devices, engine, extra_hosts, health, isolation, jobs, joint_stack, limits,
+    network, ports, privileges, process, protection, routes, select, settings, storage,
 };
 use crate::hcl::{Block, Expr, Names, identifier};
 use crate::report::{Location, Result};
@@ -31,7 +31,9 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
     fields.take("name");
     let name = context.project.name.clone();
     if context.options.layout == Layout::Shared {
-        context.variables.set_prefix(context.qualify(""));
+        let (all, existing) = (&context.neighbours.all, &context.neighbours.existing);
+        let shared = sharing::names(&name, all, &existing.shared_variables);
+        context.variables.set_names(context.qualify(""), shared);
     }
     if let Some(running) = context.options.running() {
         context
@@ -39,7 +41,7 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
             .exports
             .publish(RUNNING, &running.name, &running.file.to_string_lossy());
     }
-    routes::publish_entry_points(services, context);
+    routes::publish_middlewares(services, context);
     let selection = select::select(services, context)?;
     let mut apps = name_apps(&name, &selection.services, context);
     network::avoid_taken(&mut apps, routes::has_proxy(context), context);
@@ -70,6 +72,8 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
         fields.take("networks"),
         context,
     );
+    extra_hosts::convert(&mut apps, &topology.owners, context);
+    engine::convert(&mut apps, document.get("networks"), context);
     ports::convert(&mut apps, context);
     routes.connect(&mut apps, &mut topology, context);
     if context.options.layout == Layout::Shared {
@@ -93,7 +97,7 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
             context,
         ));
     }
-    for (position, mut app) in apps.into_iter().enumerate() {
+    for mut app in apps {
         if let Some(location) = app
             .member_setting
             .as_ref()
@@ -103,11 +107,7 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
                 .child("placement")
                 .set("member", member(location, context));
         }
-        let has_clients = topology.owners.values().any(|owner| *owner == position)
-            || context.neighbours.grouping.shares_network(&app.address());
-        let hint = stateless_hint(&app).filter(|_| !has_clients);
         let mut block = app.finish(context);
-        block.comments.extend(hint.map(str::to_owned));
         for (key, value) in &protection {
             block.body.set(key, value.clone());
         }
@@ -153,16 +153,16 @@ fn name_apps<'a>(
 
 /// Returns a variable for the member, for an app that uses a folder, a device or an address of the Docker host.
 fn member(location: &Location, context: &mut Context<'_>) -> Expr {
-    let kind = VariableKind::Optional(stack::MEMBER.to_owned(), default_member(context));
+    let (options, description) = (context.options, stack::MEMBER.to_owned());
+    let kind = match (
+        options.host().and_then(|host| host.member.as_deref()),
+        options.destination.is_cluster,
+    ) {
+        (Some(member), _) => VariableKind::Optional(description, member.into()),
+        (None, Some(false)) => VariableKind::Optional(description, Expr::code("null")),
+        (None, _) => VariableKind::Unsure(description, Expr::code("null")),
+    };
     context.variables.ask("member", kind, location)
-}
-
-fn default_member(context: &Context<'_>) -> Expr {
-    let member = context
-        .options
-        .host()
-        .and_then(|host| host.member.as_deref());
-    member.map_or_else(|| Expr::code("null"), Expr::from)
 }
 
 /// Returns the stack's resource, unless other projects share it.
@@ -176,7 +176,9 @@ fn convert_stack(
     let member_setting = apps.iter().find_map(|app| app.member_setting.clone());
     let member = member_setting
         .as_ref()
-        .filter(|_| joint.is_none())
+        .filter(|_| {
+            joint.is_none_or(|joint| !context.neighbours.existing.stacks.contains_key(&joint.name))
+        })
         .map(|location| member(location, context));
     let is_open = context.output.exports.needs.prevents_isolation
         || joint.is_some_and(|joint| joint.opened_by.is_some());
@@ -184,7 +186,7 @@ fn convert_stack(
         name: context.stack_name().to_owned(),
         projects: vec![context.project.name.clone()],
         member_setting,
-        default_member: default_member(context),
+        member,
         addresses: if is_open {
             None
         } else {
@@ -194,16 +196,8 @@ fn convert_stack(
         protection,
     };
     let Some(joint) = joint else {
-        return Some(stack.into_block(member));
+        return Some(stack.into_block());
     };
     joint_stack::join(stack, joint, context);
     None
-}
-
-fn stateless_hint(app: &App<'_>) -> Option<&'static str> {
-    let has = |key| app.body.get(key).is_some();
-    let has_devices = matches!(app.body.get("workload").map(|one| &one.value), Some(Expr::Object(workload)) if workload.get("devices").is_some());
-    (has("service") && !has("volumes") && !has("mounts") && !has_devices).then_some(
-        "This app has no data of its own. If two copies may run at once and no other app uses its name, set `type = \"generic-stateless\"` and remove any `aliases`. Its upgrades then have no gap.",
-    )
 }

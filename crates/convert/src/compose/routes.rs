@@ -1,6 +1,8 @@
 //! Converts the labels of Traefik and of caddy-docker-proxy to sites of the module `proxy`.
 
 mod caddy;
+mod labels;
+mod middlewares;
 mod private;
 mod proxy;
 mod site;
@@ -8,8 +10,8 @@ mod traefik;
 
 use std::collections::{BTreeMap, HashMap};
 
+pub(super) use middlewares::publish_middlewares;
 pub(super) use proxy::has_proxy;
-pub(super) use traefik::publish_entry_points;
 
 use super::app::App;
 use super::context::{Context, entries};
@@ -17,7 +19,7 @@ use super::network::Topology;
 use super::ports;
 use super::text::Text;
 use super::variables::VariableKind;
-use crate::hcl::{Block, Expr};
+use crate::hcl::{Block, Expr, identifier};
 use crate::report::Location;
 use site::Site;
 
@@ -25,15 +27,28 @@ use site::Site;
 struct Route {
     host: Text,
     port: Option<Text>,
-    /// What the proxy does besides forwarding, such as a login. The converter doesn't translate that.
-    restriction: Option<(Protection, &'static str)>,
+    restriction: Option<Restriction>,
+    /// A name for the middlewares or snippets, if only they close the site. All such sites get one `access`.
+    guard: Option<String>,
     location: Location,
 }
 
+/// What the proxy does besides forwarding, such as a login. The converter doesn't translate that.
+type Restriction = (Protection, &'static str);
+
+/// Who may open a site.
+#[derive(Clone, Default)]
+struct Access {
+    protection: Protection,
+    /// The local that the site shares with others.
+    local: Option<String>,
+}
+
 /// What stands in for the restrictions of the old proxy.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum Protection {
     /// The route had none.
+    #[default]
     Unneeded,
     /// Only a proxy that admits nothing but the LAN may serve the site.
     LanOnly,
@@ -64,17 +79,16 @@ impl Routes {
     }
 
     pub(super) fn read(&mut self, app: &mut App<'_>, context: &mut Context<'_>) {
-        let Some(node) = app.fields.take("labels") else {
+        let labels = labels::read(app, context);
+        if labels.is_empty() {
             return;
-        };
-        let labels = context.pairs(node);
-        context.report.ignore(&node.location, "Labels have no effect on a workload. The converter reads only the routes of Traefik and Caddy.");
-        let mut routes = traefik::routes(&labels, context);
+        }
+        let mut routes = traefik::routes(app, &labels, context);
         routes.extend(caddy::routes(&labels));
         for route in routes.extract_if(.., |route| !private::is_site_name(&route.host)) {
             context.report.warn(&route.location, "The route is left out. A site needs a host name with a domain, and without a wildcard, a port or a path.");
         }
-        let protections = protections(&routes, context);
+        let accesses = accesses(&routes, context);
         let default_port = only_port(app, context);
         for route in routes {
             let host = host_name(&route, context);
@@ -86,10 +100,10 @@ impl Routes {
                 }
                 continue;
             }
-            let protection = *protections.get(&host).unwrap_or(&Protection::Unneeded);
+            let access = accesses.get(&host).cloned().unwrap_or_default();
             self.hosts.insert(host, app.name.clone());
             let port = route.port.as_ref().or(default_port.as_ref());
-            let result = self.add(app, &route, port, protection, context);
+            let result = self.add(app, &route, port, access, context);
             context.report.ok(result);
         }
     }
@@ -99,7 +113,7 @@ impl Routes {
         app: &App<'_>,
         route: &Route,
         port: Option<&Text>,
-        protection: Protection,
+        access: Access,
         context: &mut Context<'_>,
     ) -> crate::report::Result<()> {
         let location = &route.location;
@@ -126,7 +140,7 @@ impl Routes {
             name: host_name(route, context),
             host,
             port,
-            protection,
+            access,
             location: location.clone(),
         });
         self.first.get_or_insert_with(|| location.clone());
@@ -186,25 +200,44 @@ impl Routes {
 }
 
 /// Reports the restrictions. The strictest one counts for a host, because an open route would also serve the restricted paths.
-fn protections(routes: &[Route], context: &mut Context<'_>) -> HashMap<String, Protection> {
-    let mut strictest = HashMap::new();
+fn accesses(routes: &[Route], context: &mut Context<'_>) -> HashMap<String, Access> {
+    let mut strictest = HashMap::<_, Access>::new();
     let restricted = routes
         .iter()
         .filter_map(|route| Some((route, route.restriction?)));
     for (route, (protection, _)) in restricted.clone() {
-        let known = strictest
-            .entry(host_name(route, context))
-            .or_insert(protection);
-        *known = protection.max(*known);
+        let local = route
+            .guard
+            .as_ref()
+            .map(|guard| identifier(&format!("access_{guard}")));
+        let known = strictest.entry(host_name(route, context)).or_default();
+        if protection > known.protection {
+            *known = Access { protection, local };
+        } else if protection == known.protection && local != known.local {
+            known.local = None;
+        }
     }
-    let local = context.qualify("routes");
+    let own = format!("its `access` in `local.{}`", context.qualify("routes"));
     for (route, (_, what)) in restricted {
         let host = host_name(route, context);
-        let effect = match strictest.get(&host) {
-            Some(Protection::Closed) => "The site stays closed until you set",
-            _ => "The whole LAN can open the site without them. To add a login, change",
+        let effect = match &strictest[&host] {
+            Access {
+                local: Some(local), ..
+            } => format!("The site stays closed until you set `local.{local}` in {local}.tf"),
+            Access {
+                protection: Protection::Closed,
+                ..
+            } => format!("The site stays closed until you set {own}"),
+            _ => format!(
+                "The whole LAN can open the site without them. To add a login, change {own}"
+            ),
         };
-        context.report.warn(&route.location, format!("The route for {host} has {what}, which the converter doesn't translate. {effect} its `access` in `local.{local}`."));
+        context.report.warn(
+            &route.location,
+            format!(
+                "The route for {host} has {what}, which the converter doesn't translate. {effect}."
+            ),
+        );
     }
     strictest
 }
@@ -216,7 +249,7 @@ fn host_name(route: &Route, context: &Context<'_>) -> String {
         .to_lowercase()
 }
 
-/// Returns the container's port, if `expose` and `ports` name only one.
+/// Returns the container's TCP port, if `expose` and `ports` name only one.
 fn only_port(app: &App<'_>, context: &mut Context<'_>) -> Option<Text> {
     let exposed = app
         .node
@@ -232,7 +265,9 @@ fn only_port(app: &App<'_>, context: &mut Context<'_>) -> Option<Text> {
         .unwrap_or_default();
     let mut ports = exposed
         .chain(published)
-        .filter_map(|node| Some(ports::parse(node, context).ok()?.target));
+        .filter_map(|node| ports::parse(node, context).ok())
+        .filter(|mapping| !mapping.is_udp)
+        .map(|mapping| mapping.target);
     let first = ports.next()?;
     ports
         .all(|other| other.as_str() == first.as_str())

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use super::cache::Cache;
 use super::context::Context;
 use super::converted::{ConvertedService, RequiredVariable};
+use super::existing::Existing;
 use super::exports::Exports;
 use super::facts::Index;
 use super::grouping::{Grouping, Project};
@@ -40,6 +41,8 @@ pub struct Batch {
     /// The services of the converted projects.
     pub services: Vec<ConvertedService>,
     pub required: Vec<RequiredVariable>,
+    /// The apps whose own data stays on the member, where snapshots and backups leave it out.
+    pub unprotected: Vec<String>,
 }
 
 /// One project after one pass.
@@ -50,6 +53,7 @@ struct Attempt {
     conversion: Conversion,
     exports: Exports,
     services: Vec<ConvertedService>,
+    unprotected: Vec<String>,
 }
 
 /// Returns the files of all projects without errors, and the report of each project.
@@ -146,7 +150,21 @@ fn convert_project(options: &Options, neighbours: &Neighbours, cache: &mut Cache
         .and_then(|blocks| report.ok(blocks))
         .unwrap_or_default();
     let secrets = context.variables.secrets();
-    let variables = context.variables.into_blocks(&mut report);
+    let exports = &mut context.output.exports;
+    exports
+        .facts
+        .extend(context.variables.offers(options.files()));
+    let variables;
+    (variables, exports.variables) = context.variables.into_blocks(&mut report);
+    let is_unprotected =
+        |one: &&ConvertedService| context.output.unprotected.contains(&one.service);
+    let unprotected = context
+        .output
+        .services
+        .iter()
+        .filter(is_unprotected)
+        .map(|one| one.name.clone())
+        .collect();
     let files = match &namespace {
         _ if report.has_errors() => Vec::new(),
         Some(name) => {
@@ -180,6 +198,7 @@ fn convert_project(options: &Options, neighbours: &Neighbours, cache: &mut Cache
         },
         exports: context.output.exports,
         services: context.output.services,
+        unprotected,
     }
 }
 
@@ -242,20 +261,23 @@ fn claim_names(
 }
 
 fn collect(attempts: Vec<Attempt>, projects: &[Options], output: &OutputFolder) -> Batch {
-    let (mut services, mut required) = (Vec::new(), Vec::new());
+    let (mut batch, mut variables) = (Batch::default(), BTreeMap::new());
     let (mut all, mut reports, mut shared_files) =
         (Conversion::default(), Vec::new(), BTreeMap::new());
     let mut stacks = BTreeMap::<String, Vec<Stack>>::new();
     for Attempt {
         conversion,
         exports,
-        services: own,
+        services,
+        unprotected,
         ..
     } in attempts
     {
         if !conversion.report.has_errors() {
-            services.extend(own);
-            required.extend(exports.required);
+            batch.services.extend(services);
+            batch.unprotected.extend(unprotected);
+            batch.required.extend(exports.required);
+            variables.extend(exports.variables);
             all.files.extend(conversion.files);
             all.secrets.extend(conversion.secrets);
             all.images.extend(conversion.images);
@@ -273,6 +295,8 @@ fn collect(attempts: Vec<Attempt>, projects: &[Options], output: &OutputFolder) 
         .into_values()
         .filter_map(|parts| parts.into_iter().reduce(Stack::merge));
     all.files.extend(stacks.map(Stack::into_file));
+    all.files
+        .extend(variables_file(variables, &output.existing));
     // The user may have moved the blocks of a shared file into another one.
     let is_new = |file: &TfFile| {
         let is_declared = |what: &String| output.declarations.contains_key(what);
@@ -296,8 +320,23 @@ fn collect(attempts: Vec<Attempt>, projects: &[Options], output: &OutputFolder) 
     Batch {
         conversion: all,
         projects: files.zip(reports).collect(),
-        unchanged: 0,
-        services,
-        required,
+        ..batch
     }
+}
+
+/// Declares the shared variables that the output folder lacks.
+fn variables_file(
+    mut variables: BTreeMap<String, hcl::Block>,
+    existing: &Existing,
+) -> Option<TfFile> {
+    variables.retain(|name, _| !existing.shared_variables.contains_key(name));
+    let mut blocks = Vec::from_iter(variables.into_values());
+    blocks
+        .first_mut()?
+        .comments
+        .push("Several converted projects use these variables.".to_owned());
+    let mut names = hcl::Names::default();
+    let name = std::iter::repeat_with(|| names.claim("shared_variables", '_') + ".tf")
+        .find(|name| !existing.has_file(name))?;
+    Some(hcl::file(&name, &blocks))
 }

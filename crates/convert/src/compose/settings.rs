@@ -12,7 +12,7 @@ use crate::report::Result;
 use crate::yaml::Node;
 
 /// The settings that need no equivalent, and why.
-const HARMLESS: [(&str, &str); 10] = [
+const HARMLESS: [(&str, &str); 9] = [
     ("annotations", "Annotations have no effect on a workload."),
     ("attach", NO_TERMINAL),
     ("develop", "`develop` is only for `docker compose watch`."),
@@ -32,7 +32,6 @@ const HARMLESS: [(&str, &str); 10] = [
         "pull_policy",
         "The provider pins the image. Set `image.track` to follow its tag.",
     ),
-    ("label_file", "Labels have no effect on a workload."),
     ("stdin_open", NO_TERMINAL),
     ("tty", NO_TERMINAL),
 ];
@@ -40,7 +39,7 @@ const HARMLESS: [(&str, &str); 10] = [
 const NO_TERMINAL: &str = "A workload needs no terminal. Use `homelabctl exec` for a shell.";
 
 /// The settings that are left out although they have an effect, and what the user should know.
-const DROPPED: [(&str, &str); 14] = [
+const DROPPED: [(&str, &str); 13] = [
     ("cgroup", OWN_NAMESPACES),
     ("cgroup_parent", OWN_NAMESPACES),
     ("ipc", OWN_NAMESPACES),
@@ -52,10 +51,6 @@ const DROPPED: [(&str, &str); 14] = [
     (
         "external_links",
         "An app reaches those outside its stack by their names on a shared private network. Add further names to their `private_aliases`.",
-    ),
-    (
-        "extra_hosts",
-        "Incus writes /etc/hosts. Use addresses, or add the names to your DNS server.",
     ),
     (
         "group_add",
@@ -109,6 +104,9 @@ pub(super) fn convert(app: &mut App<'_>, context: &mut Context<'_>) {
     app.convert("init", context, init);
     app.convert("working_dir", context, |app, node, context| {
         let folder = clean_path(&context.text(node)?);
+        if folder.as_str().is_empty() {
+            return Ok(());
+        }
         app.workload()
             .set("working_dir", context.public(&folder, &node.location)?)
             .origin(&node.location);

@@ -13,8 +13,8 @@ pub(super) struct Stack {
     pub(super) projects: Vec<String>,
     /// The first setting that only one member can satisfy.
     pub(super) member_setting: Option<Location>,
-    /// The default of the variable for the member.
-    pub(super) default_member: Expr,
+    /// The variable for the member.
+    pub(super) member: Option<Expr>,
     /// The variables that `isolated` needs. `None` if the stack can't be isolated.
     pub(super) addresses: Option<Vec<String>>,
     pub(super) volumes: Vec<String>,
@@ -27,9 +27,9 @@ pub(super) fn file_name(stack: &str) -> String {
 }
 
 impl Stack {
-    pub(super) fn into_block(self, member: Option<Expr>) -> Block {
+    pub(super) fn into_block(self) -> Block {
         let mut body = Object::default().with("name", self.name.as_str());
-        if let Some(member) = member {
+        if let Some(member) = self.member {
             body.set("member", member);
         }
         let others = match self.addresses.as_deref() {
@@ -68,6 +68,7 @@ impl Stack {
         self.volumes.extend(other.volumes);
         self.protection.extend(other.protection);
         self.member_setting = self.member_setting.or(other.member_setting);
+        self.member = self.member.or(other.member);
         self.addresses = self.addresses.zip(other.addresses).map(|(mut all, more)| {
             all.extend(more);
             all
@@ -78,28 +79,13 @@ impl Stack {
     /// Returns the file of a joint stack.
     pub(super) fn into_file(self) -> TfFile {
         let (name, projects) = (file_name(&self.name), self.projects.join(", "));
-        let member = self
-            .member_setting
-            .is_some()
-            .then(|| self.member_variable());
-        let variable = member.as_ref().map(|member| {
-            let body = Object::default()
-                .with("type", Expr::code("string"))
-                .with("description", MEMBER)
-                .with("default", self.default_member.clone());
-            Block::new("variable", &[member], body)
-        });
-        let mut stack = self.into_block(member.map(|member| Expr::Code(format!("var.{member}"))));
+        let mut stack = self.into_block();
         stack.comments.insert(
             0,
             format!(
                 "These projects share volumes or the network of an app: {projects}. The converter never changes this file."
             ),
         );
-        hcl::file(&name, &Vec::from_iter(variable.into_iter().chain([stack])))
-    }
-
-    pub(super) fn member_variable(&self) -> String {
-        format!("{}_member", identifier(&self.name))
+        hcl::file(&name, &[stack])
     }
 }

@@ -13,11 +13,12 @@ mod places;
 mod projects;
 mod shares;
 mod sharing;
+mod viewers;
 mod volumes;
 
 use super::app::App;
 use super::conceal::KnownSecrets;
-use super::context::{Context, last_wins};
+use super::context::Context;
 use super::devices;
 use super::files::{self, Declarations};
 use super::variables::VariableKind;
@@ -43,14 +44,7 @@ pub(super) fn convert(
     let declared = parse::declarations(top.take("volumes"), shares, context);
     let mut all = Vec::new();
     for app in apps.iter_mut() {
-        let mut mounts = Vec::new();
-        if let Some(list) = app.fields.take("volumes") {
-            context.each(list, |node, context| {
-                parse::mount(app, node, &declared, context).map(|mount| mounts.extend(mount))
-            });
-        }
-        let mut mounts = last_wins(mounts, |mount| mount.target.clone());
-        parse::add_anonymous(app, &mut mounts, context);
+        let mounts = parse::mounts(app, &declared, context);
         let mut mounts = Vec::from_iter(
             mounts
                 .into_iter()
@@ -65,6 +59,7 @@ pub(super) fn convert(
     }
     let services = apps.iter().map(|app| app.service).zip(&mut all);
     for mut group in places::groups(services, context) {
+        viewers::keep(&mut group, context);
         sharing::keep(&mut group, context);
         losses::of_folders(&group, context);
     }
@@ -100,22 +95,10 @@ fn add(
     }
     match purpose {
         Purpose::DockerSocket => {
-            let is_proxy = app
-                .raw_image()
-                .split(['/', ':'])
-                .any(|name| matches!(name, "traefik" | "caddy-docker-proxy"));
-            let alternative = if is_proxy {
-                "The module `proxy` takes over its routes. Remove the service"
-            } else {
-                "Remove the line if the app works without Docker"
-            };
-            return Err(app.refuse(
-                location,
-                "mounts the Docker socket, and Incus has no Docker engine",
-                alternative,
-            ));
+            return Err(app.refuse_docker(location, "mounts the Docker socket"));
         }
         Purpose::DataFile(source) => {
+            context.output.unprotected.insert(app.service.to_owned());
             let why = "is a single file with data, and a volume is a folder. For snapshots, backups or IncusOS, give the app a volume for the file's folder instead";
             member::user_file(app, &source, why, mount, context)?;
         }
@@ -177,7 +160,7 @@ fn time_zone(app: &mut App<'_>, mount: &Mount, context: &mut Context<'_>) {
     let environment = app.workload().child("environment");
     if environment.get("TZ").is_none() {
         let default = context.setting("TZ").unwrap_or("Etc/UTC");
-        let kind = VariableKind::Optional(
+        let kind = VariableKind::Unsure(
             "It replaces the time zone of the Docker host. Write it like Europe/Vienna.".to_owned(),
             Expr::from(default),
         );

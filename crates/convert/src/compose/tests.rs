@@ -3,6 +3,7 @@
 mod batch;
 mod command;
 mod devices;
+mod engine;
 mod environment;
 mod folders;
 mod health;
@@ -11,6 +12,7 @@ mod isolation;
 mod jobs;
 mod joint_stacks;
 mod lent_networks;
+mod merging;
 mod network_modes;
 mod networks;
 mod parts;
@@ -21,8 +23,10 @@ mod running;
 mod secrets;
 mod secrets_file;
 mod settings;
+mod shared_values;
 mod shares;
 mod sharing;
+mod viewers;
 
 use std::fs;
 use std::path::Path;

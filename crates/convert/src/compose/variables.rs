@@ -2,6 +2,7 @@
 
 mod declaration;
 pub(super) mod secrets_file;
+pub(super) mod sharing;
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -17,6 +18,10 @@ use crate::report::Location;
 struct Variable {
     /// The name in HCL.
     name: String,
+    /// The name without the project and without a number.
+    base: String,
+    /// Whether other projects use the variable too.
+    is_shared: bool,
     value: Option<String>,
     /// Where the value is, or where it is needed.
     origin: Location,
@@ -25,6 +30,8 @@ struct Variable {
     is_used: bool,
     /// The other secrets of the input that have the same value, and so use this variable.
     merged: Vec<(String, Location)>,
+    /// The texts in which only the value has shown this secret.
+    repetitions: Vec<(String, Location)>,
 }
 
 #[derive(Debug)]
@@ -35,8 +42,10 @@ pub(super) enum VariableKind {
     Part,
     /// A value that only the user knows, with its description.
     Required(String),
-    /// Like `Required`, with a default.
+    /// Like `Required`, with a default that suits most people.
     Optional(String, Expr),
+    /// Like `Required`, with a default that the user should check.
+    Unsure(String, Expr),
     /// The content of a missing `env_file`, with its description.
     SecretMap(String),
 }
@@ -46,6 +55,7 @@ pub(super) struct Variables {
     all: Vec<Variable>,
     names: Names,
     prefix: String,
+    shared: sharing::SharedNames,
     /// A name has several variables if it has different defaults, as in `${A:-1}` and `${A:-2}`.
     by_input: HashMap<(String, Option<String>), VariableId>,
     by_question: HashMap<String, VariableId>,
@@ -66,12 +76,13 @@ impl Variables {
         }
     }
 
-    /// Puts `prefix` before all names. Call this before the result refers to a variable.
-    pub(super) fn set_prefix(&mut self, prefix: String) {
+    /// Puts `prefix` before all names but the `shared` ones. Call this before the result refers to a variable.
+    pub(super) fn set_names(&mut self, prefix: String, shared: sharing::SharedNames) {
         for variable in &mut self.all {
             variable.name.insert_str(0, &prefix);
+            variable.share(&shared);
         }
-        self.prefix = prefix;
+        (self.prefix, self.shared) = (prefix, shared);
     }
 
     /// Returns the text of `${name}`.
@@ -83,6 +94,7 @@ impl Variables {
             if is_secret(name, value.unwrap_or_default()) {
                 self.mark_secret(id);
             }
+            self.all[id.0].share(&self.shared);
             id
         });
         self.text(id)
@@ -96,6 +108,7 @@ impl Variables {
             .copied()
             .unwrap_or_else(|| self.add(name, None, origin, kind));
         self.by_question.insert(name.to_owned(), id);
+        self.all[id.0].share(&self.shared);
         self.reference(id)
     }
 
@@ -174,6 +187,15 @@ impl Variables {
         let id = known.unwrap_or_else(|| self.add(name, Some(value), origin, kind));
         self.mark_secret(id);
         self.text(id)
+    }
+
+    /// Notes that `what` has the value of the secret in `hidden`, which may be chance.
+    pub(super) fn note_repetition(&mut self, hidden: &Text, what: &str, location: &Location) {
+        for id in hidden.variables() {
+            self.all[id.0]
+                .repetitions
+                .push((what.to_owned(), location.clone()));
+        }
     }
 
     /// Hides the variables that have turned out to be secret since `text` was made.
@@ -277,16 +299,20 @@ impl Variables {
         origin: &Location,
         kind: VariableKind,
     ) -> VariableId {
-        let name = self.prefix.clone() + &self.names.claim(&identifier(name), '_');
+        let base = identifier(name);
+        let name = self.prefix.clone() + &self.names.claim(&base, '_');
         let is_secret = matches!(kind, VariableKind::SecretMap(_));
         self.all.push(Variable {
             name,
+            base,
+            is_shared: false,
             value: value.map(str::to_owned),
             origin: origin.clone(),
             kind,
             is_secret,
             is_used: false,
             merged: Vec::new(),
+            repetitions: Vec::new(),
         });
         VariableId(self.all.len() - 1)
     }

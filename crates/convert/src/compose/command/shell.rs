@@ -9,10 +9,19 @@ use crate::compose::text::{Piece, Text};
 pub(super) fn split(command: &Text) -> Option<(Vec<Text>, bool)> {
     let text = command.as_str();
     let (mut words, mut word) = (Vec::new(), None::<Text>);
-    let (mut quote, mut start) = (None, 0);
+    let (mut quote, mut closing, mut start) = (None, None, 0);
     let mut letters = text.char_indices().chain([(text.len(), ' ')]);
     while let Some((at, letter)) = letters.next() {
-        let is_end = quote.is_none() && " \t\r\n;&|<>".contains(letter);
+        // Compose runs no `$(…)` and no `` `…` ``, but keeps each in one word.
+        match (letter, quote, closing) {
+            (_, None, Some(end)) if letter == end => closing = None,
+            ('`', None, None) => closing = Some('`'),
+            ('(', None, None) if text[..at].ends_with('$') => closing = Some(')'),
+            _ => {}
+        }
+        let is_end = quote.is_none()
+            && (closing.is_none() || at == text.len())
+            && " \t\r\n;&|<>".contains(letter);
         let is_quote = quote == Some(letter) || quote.is_none() && "\"'".contains(letter);
         let is_escape = letter == '\\' && quote != Some('\'');
         if !(is_end || is_quote || is_escape) {
@@ -23,14 +32,26 @@ pub(super) fn split(command: &Text) -> Option<(Vec<Text>, bool)> {
         }
         start = at + 1;
         if is_end {
-            words.extend(word.take());
+            // The 2 of `2>` belongs to the operator.
+            let is_stream = |word: &Text| {
+                letter == '>'
+                    && word
+                        .as_str()
+                        .starts_with(|first: char| first.is_ascii_digit())
+            };
+            words.extend(word.take().filter(|word| !is_stream(word)));
             if !letter.is_whitespace() {
                 return Some((words, true));
             }
         } else if is_quote {
             quote = quote.xor(Some(letter));
-        } else if letters.next()?.0 == text.len() {
-            return None;
+        } else {
+            let (at, letter) = letters.next().filter(|(at, _)| *at < text.len())?;
+            if matches!(letter, 't' | 'n') {
+                word.get_or_insert_default()
+                    .push_str(if letter == 't' { "\t" } else { "\n" });
+                start = at + 1;
+            }
         }
     }
     quote.is_none().then_some((words, false))

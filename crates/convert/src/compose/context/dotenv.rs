@@ -1,5 +1,6 @@
 //! Reads `.env` and the files of `env_file` with the rules of Compose: comments, `export`, quotes and variables.
 
+use std::collections::HashSet;
 use std::path::Path;
 
 use super::Context;
@@ -24,15 +25,46 @@ pub(in crate::compose) enum Format {
     Raw,
 }
 
+/// The values that a file can use besides those of the project: earlier lines, earlier files, and `environment`.
+#[derive(Default)]
+pub(in crate::compose) struct Locals {
+    pub(in crate::compose) values: Scope,
+    /// The names that no line changes.
+    fixed: HashSet<String>,
+}
+
+impl Locals {
+    /// Begins with the values of `environment`, which win over those of the files.
+    pub(in crate::compose) fn fixed(pairs: &[Pair]) -> Self {
+        let mut locals = Self::default();
+        pairs.iter().for_each(|pair| locals.add(pair));
+        locals.fixed = locals.values.keys().cloned().collect();
+        locals
+    }
+
+    fn add(&mut self, pair: &Pair) {
+        if let Some(value) = pair
+            .value
+            .clone()
+            .filter(|_| !self.fixed.contains(&pair.key))
+        {
+            self.values
+                .insert(pair.key.clone(), (value, pair.location.clone()));
+        }
+    }
+}
+
 pub(in crate::compose) fn read(
     path: &Path,
     format: Format,
+    locals: &mut Locals,
     context: &mut Context<'_>,
 ) -> Result<Vec<Pair>> {
     parse(
         &input::read_text(context.options.files(), path)?,
         &Location::of_file(path),
         format,
+        locals,
         context,
     )
 }
@@ -41,11 +73,12 @@ pub(in crate::compose) fn parse(
     text: &str,
     file: &Location,
     format: Format,
+    locals: &mut Locals,
     context: &mut Context<'_>,
 ) -> Result<Vec<Pair>> {
     context.charge(text.len(), file)?;
     context.variables.add_env_file(file);
-    let (mut pairs, mut local) = (Vec::new(), Scope::new());
+    let mut pairs = Vec::new();
     let (mut rest, mut number) = (text, 1);
     while !rest.is_empty() {
         let location = file.with_line(number);
@@ -57,18 +90,15 @@ pub(in crate::compose) fn parse(
             continue;
         };
         let value = template
-            .map(|template| context.interpolate(&template, &local, &location))
+            .map(|template| context.interpolate(&template, &locals.values, &location))
             .transpose()?;
-        local.extend(
-            value
-                .clone()
-                .map(|value| (key.to_owned(), (value, location.clone()))),
-        );
-        pairs.push(Pair {
+        let pair = Pair {
             key: key.to_owned(),
             value,
             location,
-        });
+        };
+        locals.add(&pair);
+        pairs.push(pair);
     }
     Ok(pairs)
 }
@@ -126,6 +156,12 @@ fn split_line(text: &str) -> (&str, &str) {
     text.split_once('\n').unwrap_or((text, ""))
 }
 
+/// Reads the three digits of an escape such as `\0101`.
+fn octal(text: &str) -> Option<char> {
+    let digits = text.get(..3).filter(|digits| !digits.starts_with('+'))?;
+    u8::from_str_radix(digits, 8).ok().map(char::from)
+}
+
 /// Reads up to the closing quote. Doubles each `$` that starts no variable.
 fn unquote(text: &str, quote: char) -> Option<(String, &str)> {
     let (mut template, mut letters) = (String::new(), text.chars());
@@ -137,6 +173,14 @@ fn unquote(text: &str, quote: char) -> Option<(String, &str)> {
                 ('n', '"') => template.push('\n'),
                 ('r', '"') => template.push('\r'),
                 ('t', '"') => template.push('\t'),
+                ('a', '"') => template.push('\x07'),
+                ('b', '"') => template.push('\x08'),
+                ('f', '"') => template.push('\x0c'),
+                ('v', '"') => template.push('\x0b'),
+                ('0', '"') if let Some(letter) = octal(letters.as_str()) => {
+                    template.extend([letter].repeat(if letter == '$' { 2 } else { 1 }));
+                    letters.nth(2);
+                }
                 ('\\', '"') => template.push('\\'),
                 ('$', '"') => template.push_str("$$"),
                 ('$', _) => template.push_str("\\$$"),

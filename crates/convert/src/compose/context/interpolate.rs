@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 
 use super::Context;
-use super::dotenv::{self, Format};
+use super::dotenv::{self, Format, Locals};
 use crate::compose::paths::identity;
 use crate::compose::secrets::is_secret;
 use crate::compose::text::Text;
@@ -57,7 +57,8 @@ impl Context<'_> {
     /// Adds the values of a file to a scope.
     pub(super) fn define(&mut self, scope: usize, path: &Path, text: &str) -> Result<()> {
         let file = Location::of_file(path).with_scope(scope);
-        let pairs = dotenv::parse(text, &file, Format::Compose, self)?.into_iter();
+        let pairs =
+            dotenv::parse(text, &file, Format::Compose, &mut Locals::default(), self)?.into_iter();
         let values = pairs.filter_map(|pair| Some((pair.key, (pair.value?, pair.location))));
         self.scopes[scope].1.extend(values);
         Ok(())
@@ -71,7 +72,7 @@ impl Context<'_> {
             .or(own.get(name))
     }
 
-    /// Interpolates `raw`. `local` has the earlier lines of the file that is being read, and has the lowest priority.
+    /// Interpolates `raw`. `local` has the [`Locals`] of the file that is being read, and has the lowest priority.
     pub(in crate::compose) fn interpolate(
         &mut self,
         raw: &str,
@@ -222,7 +223,9 @@ fn split_at_closing_brace(text: &str) -> Option<(&str, &str)> {
     let end = text.find(|letter| {
         open += i32::from(letter == '{') - i32::from(letter == '}');
         open == 0
-    })?;
+    });
+    // A default may have a brace that nothing closes.
+    let end = end.or_else(|| text.rfind('}').filter(|end| !text[..*end].contains("${")))?;
     Some((&text[..end], &text[end + 1..]))
 }
 

@@ -23,6 +23,21 @@ pub(in crate::compose) const VOLUME: &str = "volume";
 /// Follows the service of a read-only mount.
 pub(in crate::compose) const READ_ONLY: &str = ":ro";
 
+/// The words in the names and the images of services that back up other services.
+pub(in crate::compose) const BACKUP_TOOLS: [&str; 11] = [
+    "autorestic",
+    "backrest",
+    "backup",
+    "backups",
+    "borg",
+    "borgmatic",
+    "duplicacy",
+    "duplicati",
+    "duplicity",
+    "kopia",
+    "restic",
+];
+
 /// How many parents of a path are compared with the other paths.
 const MAX_DEPTH: usize = 32;
 
@@ -33,6 +48,18 @@ pub(in crate::compose) struct Other<'i> {
 }
 
 impl Other<'_> {
+    /// Whether an earlier run has converted it, and it mounts a parent of `place` for another purpose than backups.
+    pub(in crate::compose) fn is_earlier_viewer(&self, place: &str) -> bool {
+        let User {
+            project,
+            value,
+            is_earlier,
+        } = self.user;
+        let is_backup_tool = BACKUP_TOOLS
+            .iter()
+            .any(|word| project.contains(word) || value.contains(word));
+        *is_earlier && self.place.len() < place.len() && !is_backup_tool
+    }
     pub(in crate::compose) fn is_read_only(&self) -> bool {
         self.user.value.ends_with(READ_ONLY)
     }
@@ -61,10 +88,11 @@ pub(in crate::compose) fn overlapping<'i>(
         .filter(move |other| other.user.project != project)
 }
 
-/// Whether a project mounts files from the member that the source with this key has too.
-pub(in crate::compose) fn is_kept_on_member(key: &str, index: &Index) -> bool {
-    key.strip_prefix(FOLDER)
-        .is_some_and(|place| overlapping(index, KEPT, place, "").next().is_some())
+/// Whether a project mounts files from the member that the source with this key has too. No viewer counts for an app's own folder.
+pub(in crate::compose) fn is_kept_on_member(key: &str, is_own: bool, index: &Index) -> bool {
+    key.strip_prefix(FOLDER).is_some_and(|place| {
+        overlapping(index, KEPT, place, "").any(|other| !(is_own && other.is_earlier_viewer(place)))
+    })
 }
 
 /// Resolves `..` without reading links, as Compose does.

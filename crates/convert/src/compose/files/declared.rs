@@ -5,12 +5,12 @@ use std::collections::HashMap;
 use super::{add, add_secret, from_path};
 use crate::compose::app::App;
 use crate::compose::conceal::{KnownSecrets, conceal_config};
-use crate::compose::context::Context;
 use crate::compose::context::interpolate::Scope;
+use crate::compose::context::{Context, last_wins};
 use crate::compose::text::Text;
 use crate::hcl::Object;
 use crate::report::Result;
-use crate::yaml::{Fields, Node};
+use crate::yaml::{Fields, Node, Value};
 
 /// Each key, and the folder of its files in the container.
 const KINDS: [(&str, &str); 2] = [("secrets", "/run/secrets/"), ("configs", "/")];
@@ -70,9 +70,14 @@ impl<'a> Declarations<'a> {
     ) {
         for kind in KINDS {
             if let Some(list) = app.fields.take(kind.0) {
+                let mut entries = Vec::new();
                 context.each(list, |node, context| {
-                    self.convert_one(app, kind, node, known, context)
+                    names(node, kind.1, context).map(|names| entries.push((node, names)))
                 });
+                for (node, names) in last_wins(entries, |(_, (_, target))| target.clone()) {
+                    let result = self.convert_one(app, kind.0, node, names, known, context);
+                    context.report.ok(result);
+                }
             }
         }
     }
@@ -80,25 +85,19 @@ impl<'a> Declarations<'a> {
     fn convert_one(
         &self,
         app: &mut App<'_>,
-        (kind, folder): (&'static str, &str),
+        kind: &'static str,
         node: &Node,
+        (name, target): (String, String),
         known: &KnownSecrets,
         context: &mut Context<'_>,
     ) -> Result<()> {
-        let mut values = [Some(node), None, None, None, None];
+        let mut values = [None; 5];
         if let Ok(mut fields) = Fields::of(node) {
             values = ["source", "target", "uid", "gid", "mode"].map(|key| fields.take(key));
             fields.finish(&mut context.report);
         }
-        let [source, target, uid, gid, mode] =
+        let [_, _, uid, gid, mode] =
             values.map(|value| value.map(|node| context.value(node)).transpose());
-        let name = source?.ok_or_else(|| node.error("The entry has no `source`."))?;
-        let target = target?.unwrap_or_else(|| name.clone());
-        let target = if target.starts_with('/') {
-            target
-        } else {
-            format!("{folder}{target}")
-        };
         let content = self
             .0
             .get(&(kind, name.clone()))
@@ -141,7 +140,7 @@ impl<'a> Declarations<'a> {
                 );
                 from_text(
                     app,
-                    &known.conceal(&text, location, &mut context.variables),
+                    &known.conceal(&text, &target, location, &mut context.variables),
                     &target,
                     context,
                 )
@@ -160,10 +159,12 @@ impl<'a> Declarations<'a> {
             );
         }
         if let Some(mode) = mode? {
-            // YAML reads a number without a leading zero as a decimal one.
-            let bits = mode.strip_prefix('0').map_or(mode.parse(), |octal| {
-                u32::from_str_radix(octal.trim_start_matches('o'), 8)
-            });
+            // YAML reads a number without a leading zero as a decimal one. Compose reads a text as an octal one.
+            let is_decimal = node.get("mode").is_some_and(|node| matches!(&node.value, Value::Scalar { text, is_plain: true } if !text.starts_with(['0', '$'])));
+            let bits = u32::from_str_radix(
+                mode.trim_start_matches("0o"),
+                if is_decimal { 10 } else { 8 },
+            );
             file.set(
                 "mode",
                 format!(
@@ -175,6 +176,17 @@ impl<'a> Declarations<'a> {
         add(app, &target, file, None, location, context);
         Ok(())
     }
+}
+
+/// Returns the name of an entry, and its path in the container.
+fn names(node: &Node, folder: &str, context: &mut Context<'_>) -> Result<(String, String)> {
+    let source = node.text().map_or(node.get("source"), |_| Some(node));
+    let name = context.value(source.ok_or_else(|| node.error("The entry has no `source`."))?)?;
+    let target = node
+        .get("target")
+        .map_or(Ok(name.clone()), |target| context.value(target))?;
+    let folder = if target.starts_with('/') { "" } else { folder };
+    Ok((name, format!("{folder}{target}")))
 }
 
 fn from_text(app: &mut App<'_>, text: &Text, target: &str, context: &mut Context<'_>) -> Object {

@@ -97,11 +97,4 @@ impl Grouping {
         let key = (project.to_owned(), container.to_owned());
         self.networks.get(&key)
     }
-
-    /// Whether an app of another project uses the network of this resource.
-    pub(in crate::compose) fn shares_network(&self, address: &str) -> bool {
-        self.networks
-            .values()
-            .any(|one| matches!(one, NetworkOwner::App(app) if app == address))
-    }
 }

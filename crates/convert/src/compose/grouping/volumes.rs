@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
+use super::viewers::{self, Viewers};
 use super::{Project, SharedVolume};
 use crate::compose::existing::Existing;
 use crate::compose::facts::Index;
@@ -25,6 +26,8 @@ pub(in crate::compose) struct VolumeClaim {
     /// Whether `homelabctl cp` can write the whole source through this mount.
     pub(in crate::compose) can_fill: bool,
     pub(in crate::compose) is_backup_tool: bool,
+    /// Whether the source seems to be a folder that only its app needs.
+    pub(in crate::compose) is_own: bool,
 }
 
 /// What a mount would be if nothing else had its files.
@@ -58,7 +61,7 @@ pub(super) fn overlaps<'a>(
     projects: &[Project<'a>],
     earlier: &'a Index,
     existing: &Existing,
-) -> Vec<Overlap<'a>> {
+) -> (Vec<Overlap<'a>>, Viewers) {
     let declared = declared(earlier, existing);
     // A project with errors may join later. But one that mounts a parent is often a tool for Docker, which never will.
     let claims = projects
@@ -66,17 +69,8 @@ pub(super) fn overlaps<'a>(
         .filter(|one| !one.has_errors)
         .flat_map(|one| &one.needs.claims)
         .filter(|claim| claim.kind != MountKind::Copy);
+    let own = viewers::own_keys(claims.clone());
     let keys: HashSet<&str> = claims.map(|claim| claim.key.as_str()).collect();
-    let mut by_root = BTreeMap::<&str, Vec<_>>::new();
-    for (position, project) in projects.iter().enumerate() {
-        for claim in &project.needs.claims {
-            let outwards_in = || parents(&claim.key).chain([claim.key.as_str()]);
-            let root = outwards_in().find(|key| declared.contains_key(key));
-            if let Some(root) = root.or_else(|| outwards_in().find(|key| keys.contains(key))) {
-                by_root.entry(root).or_default().push((position, claim));
-            }
-        }
-    }
     let overlap = |(root, mut claims): (&str, Vec<(usize, &'a VolumeClaim)>)| {
         let old = declared.get(root).copied();
         // A reader keeps its copy of config files, because it may start before the app that writes them into the volume.
@@ -110,7 +104,7 @@ pub(super) fn overlaps<'a>(
         }
         let (name, obstacle) = match old {
             Some((_, name)) => (name, None),
-            None if is_kept_on_member(root, earlier) => return None,
+            None if is_kept_on_member(root, own.contains(root), earlier) => return None,
             None => match (tool(root, &converted, projects), new_name(root, &converted)) {
                 (None, None) => return None,
                 (tool, name) => (name.unwrap_or_default(), tool),
@@ -132,7 +126,48 @@ pub(super) fn overlaps<'a>(
             obstacle,
         })
     };
-    by_root.into_iter().filter_map(overlap).collect()
+    // Each round finds the roots that no volume can replace. The next one leaves the own folders inside them alone.
+    let mut open = HashSet::new();
+    loop {
+        let (mut by_root, mut viewers) = (BTreeMap::<&str, Vec<_>>::new(), Viewers::default());
+        for (position, project) in projects.iter().enumerate() {
+            for claim in &project.needs.claims {
+                let outwards_in = || parents(&claim.key).chain([claim.key.as_str()]);
+                let root = outwards_in()
+                    .find(|key| declared.contains_key(key))
+                    .or_else(|| {
+                        let outermost = outwards_in().find(|key| keys.contains(key))?;
+                        let inner =
+                            outwards_in().find(|key| own.contains(key) && !open.contains(key));
+                        let inner = inner.filter(|_| open.contains(outermost));
+                        inner
+                            .inspect(|root| viewers.add(root, project.name, &claim.service))
+                            .or(Some(outermost))
+                    });
+                if let Some(root) = root.filter(|root| !open.contains(root)) {
+                    by_root.entry(root).or_default().push((position, claim));
+                }
+            }
+        }
+        let (mut found, known) = (Vec::new(), open.len());
+        for (root, claims) in by_root {
+            let has_own = claims
+                .iter()
+                .any(|(_, claim)| claim.key != root && own.contains(claim.key.as_str()));
+            // A backup tool must keep seeing the data, or it would save old files.
+            let is_saved = claims.iter().any(|(position, claim)| {
+                claim.is_backup_tool && !claim.is_own && !projects[*position].has_errors
+            });
+            let overlap = overlap((root, claims));
+            if has_own && !is_saved && overlap.as_ref().is_none_or(|one| one.obstacle.is_some()) {
+                open.insert(root);
+            }
+            found.extend(overlap);
+        }
+        if open.len() == known {
+            return (found, viewers);
+        }
+    }
 }
 
 /// Returns the stack and the volume that each source has from an earlier run, unless the user has removed them.

@@ -33,20 +33,31 @@ pub(super) fn routes(labels: &[Pair]) -> Vec<Route> {
             .find(|(name, _)| *name == "reverse_proxy")
             .and_then(|(_, label)| label.value.as_ref());
         let port = proxy.and_then(upstream_port);
-        let has_others = directives
+        let others = Vec::from_iter(
+            directives
+                .iter()
+                .filter(|(name, _)| !matches!(*name, "reverse_proxy" | "encode" | "log" | "tls")),
+        );
+        // The arguments of a snippet may be secrets.
+        let snippets: Option<Vec<&str>> = others
             .iter()
-            .any(|(name, _)| !matches!(*name, "reverse_proxy" | "encode" | "log" | "tls"));
-        let restriction = (has_others || port.is_none())
+            .map(|(name, label)| {
+                let snippet = label.value.as_ref()?.known()?;
+                (name.contains("import") && !snippet.contains(' ')).then_some(snippet)
+            })
+            .collect();
+        let guard = snippets
+            .filter(|names| !names.is_empty() && port.is_some())
+            .map(|names| names.join("_"));
+        let restriction = (!others.is_empty() || port.is_none())
             .then_some("other directives than `reverse_proxy {{upstreams PORT}}`");
         for address in value
             .iter()
             .flat_map(|value| value.split(|letter| letter == ',' || letter.is_whitespace()))
         {
             let host = address.tail(address.as_str().find("://").map_or(0, |at| at + 3));
-            let restriction = restriction.or(host
-                .as_str()
-                .contains(['*', ':', '/', '('])
-                .then_some("a wildcard, a port or a path"));
+            let is_partial = host.as_str().contains(['*', ':', '/', '(']);
+            let restriction = restriction.or(is_partial.then_some("a wildcard, a port or a path"));
             // The restriction of a path must also count for an open route of the same host.
             let host = host.slice(
                 0..host
@@ -58,6 +69,7 @@ pub(super) fn routes(labels: &[Pair]) -> Vec<Route> {
                 host,
                 port: port.clone(),
                 restriction: restriction.map(|what| (Protection::Closed, what)),
+                guard: guard.clone().filter(|_| !is_partial),
                 location: location.clone(),
             });
         }

@@ -35,7 +35,19 @@ impl Sites {
         let mut route = Object::default()
             .with("endpoint", Expr::Template(endpoint))
             .with("network", network.reference);
-        if site.protection == Protection::Closed {
+        if let Some(local) = &site.access.local {
+            route.set("access", Expr::Code(format!("local.{local}")));
+            let mut block = Block::new(
+                "locals",
+                &[],
+                Object::default().with(local, Expr::code("null")),
+            );
+            block.comments.push(r#"The old proxy restricted several routes in this way. Their sites answer with status 503 until you give them a login here, or write { allow = ["lan"] }."#.to_owned());
+            context
+                .output
+                .exports
+                .file(&format!("{local}.tf"), vec![block]);
+        } else if site.access.protection == Protection::Closed {
             route.set("access", Expr::code("null")).comment(r#"The old proxy restricted this route. Give it a login, or write { allow = ["lan"] }."#);
         } else {
             route.set(

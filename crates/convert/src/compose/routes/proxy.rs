@@ -71,9 +71,8 @@ pub(super) fn serve(local: &str, location: &Location, context: &mut Context<'_>)
             .filter(|host| host.keeps_web_ports)
             .map(|_| "a container of Docker");
         let rival = ports::web_server(context).or(stays);
-        match rival {
-            Some(rival) => context.report.add_urgent(Severity::Todo, location, format!("Set the variable `proxy_address` to a free IPv4 address of your LAN, because {rival} has port 80 or 443 of the member.")),
-            None => context.report.todo(location, format!("Check the variable `proxy_address`. {ADDRESS}")),
+        if let Some(rival) = rival {
+            context.report.add_urgent(Severity::Todo, location, format!("Set the variable `proxy_address` to a free IPv4 address of your LAN, because {rival} has port 80 or 443 of the member."));
         }
         // A move must not find out about the ports after it has stopped the containers.
         let required = rival.filter(|_| host.is_some() && !existing.has_proxy_variable).map(|rival| RequiredVariable {

@@ -3,7 +3,7 @@
 //! By default the route leads to the workload's address on the bridge, which opens no port to the LAN. With the variable
 //! `<app>_address` it leads to a `service`, which follows the app to another member.
 
-use super::Protection;
+use super::{Access, Protection};
 use crate::compose::app::App;
 use crate::compose::context::Context;
 use crate::compose::variables::VariableKind;
@@ -16,7 +16,7 @@ pub(super) struct Site {
     pub(super) name: String,
     pub(super) host: Expr,
     pub(super) port: Expr,
-    pub(super) protection: Protection,
+    pub(super) access: Access,
     pub(super) location: Location,
 }
 
@@ -44,7 +44,7 @@ impl Direct {
         // A restricted route gets no `service`, which would open it to the LAN.
         let (open, restricted): (Vec<&Site>, Vec<&Site>) = sites
             .iter()
-            .partition(|site| site.protection == Protection::Unneeded);
+            .partition(|site| site.access.protection == Protection::Unneeded);
         for site in restricted {
             self.restricted
                 .push(site.host.clone(), Expr::list([site.on_bridge(app)]));

@@ -1,63 +1,18 @@
 //! Reads the routes of Traefik 2 and 3 from labels.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
-use super::{Protection, Route};
+use super::{Protection, Route, middlewares};
+use crate::compose::app::App;
+use crate::compose::context::Context;
 use crate::compose::context::dotenv::Pair;
-use crate::compose::context::{Context, entries};
 use crate::compose::text::Text;
-use crate::yaml::Node;
-
-/// The middlewares whose job Caddy does by default, by a word in their name.
-const HARMLESS: [&str; 3] = ["redirect", "compress", "gzip"];
 
 /// The usual names of the entry points on the ports 80 and 443. Others often listen on a private address.
 const PUBLIC_ENTRY_POINTS: [&str; 6] =
     ["web", "websecure", "web-secure", "http", "https", "secure"];
 
-/// The middlewares that harden a site for the internet and admit every visitor, by a word in their name.
-const HARDENING: [&str; 5] = ["headers", "hsts", "ratelimit", "rate-limit", "crowdsec"];
-
-/// The fact that an entry point has middlewares, which apply to the routes of all projects.
-const ENTRY_POINT: (&str, &str) = ("proxy", "entry-point-middlewares");
-
-/// Looks for middlewares on an entry point. `services` also has those that aren't converted, as Traefik rarely is.
-pub(in crate::compose) fn publish_entry_points(services: &Node, context: &mut Context<'_>) {
-    let services = services.entries().unwrap_or_default().iter();
-    let settings =
-        services.flat_map(|(_, node)| ["command", "environment"].map(|key| node.get(key)));
-    for (key, value) in settings.flatten().flat_map(entries) {
-        let text = format!(
-            "{}={}",
-            key.unwrap_or_default(),
-            value.text().unwrap_or_default()
-        );
-        for word in text.to_lowercase().split_whitespace() {
-            if let Some((option, list)) = word.split_once("middlewares")
-                && option.contains("entrypoints")
-                && !list.split(',').all(is_harmless)
-            {
-                context
-                    .output
-                    .exports
-                    .publish(ENTRY_POINT.0, ENTRY_POINT.1, "");
-            }
-        }
-    }
-}
-
-fn is_harmless(middleware: &str) -> bool {
-    is_one_of(&HARMLESS, middleware)
-}
-
-fn is_one_of(words: &[&str], middleware: &str) -> bool {
-    !middleware.contains("auth") && words.iter().any(|word| middleware.contains(word))
-}
-
-pub(super) fn routes(labels: &[Pair], context: &mut Context<'_>) -> Vec<Route> {
-    let is_entry_point_guarded = [&context.neighbours.all, &context.neighbours.failed]
-        .iter()
-        .any(|index| !index.users(ENTRY_POINT.0, ENTRY_POINT.1).is_empty());
+pub(super) fn routes(app: &App<'_>, labels: &[Pair], context: &mut Context<'_>) -> Vec<Route> {
     let labels = Vec::from_iter(labels.iter().filter_map(|pair| {
         Some((
             pair.key.to_lowercase(),
@@ -73,13 +28,13 @@ pub(super) fn routes(labels: &[Pair], context: &mut Context<'_>) -> Vec<Route> {
     if get("enable".to_owned()).is_some_and(|value| value.as_str().eq_ignore_ascii_case("false")) {
         return Vec::new();
     }
-    let only_service = {
-        let mut services = values.keys().filter_map(|key| {
-            key.strip_prefix("traefik.http.services.")?
-                .strip_suffix(".loadbalancer.server.port")
-        });
-        services.next().filter(|_| services.next().is_none())
-    };
+    let services = BTreeSet::from_iter(values.keys().filter_map(|key| {
+        let (service, _) = key
+            .strip_prefix("traefik.http.services.")?
+            .split_once(".loadbalancer.server.")?;
+        Some(service)
+    }));
+    let only_service = services.first().copied().filter(|_| services.len() == 1);
     let mut routes = Vec::new();
     for (key, rule, location) in labels
         .iter()
@@ -106,19 +61,15 @@ pub(super) fn routes(labels: &[Pair], context: &mut Context<'_>) -> Vec<Route> {
                 service.as_deref().or(only_service)?
             ))
         };
-        let has_other = |name: &str, is_known: fn(&str) -> bool| {
-            setting(name).is_some_and(|list| !list.split(',').map(str::trim).all(is_known))
-        };
+        let url = server("url").map(|url| Url::of(url, app, context));
+        let scheme = url.as_ref().map(|url| &url.scheme).or(server("scheme"));
+        let entry_points = setting("entrypoints").unwrap_or_else(|| "web".to_owned());
         let restrictions = [
             (!has_only_hosts, "a rule with more than host names"),
             (
-                has_other("middlewares", |name| {
-                    is_harmless(name) || is_one_of(&HARDENING, name)
-                }),
-                "middlewares",
-            ),
-            (
-                has_other("entrypoints", |name| PUBLIC_ENTRY_POINTS.contains(&name)),
+                !entry_points
+                    .split(',')
+                    .all(|name| PUBLIC_ENTRY_POINTS.contains(&name.trim())),
                 "an entry point of its own",
             ),
             (setting("tls.options").is_some(), "TLS options"),
@@ -127,27 +78,71 @@ pub(super) fn routes(labels: &[Pair], context: &mut Context<'_>) -> Vec<Route> {
                 "a service outside this file",
             ),
             (
-                server("scheme").is_some_and(|scheme| scheme.as_str() != "http"),
+                url.as_ref().is_some_and(|url| !url.is_own),
+                "a server URL with another host than its service",
+            ),
+            (
+                scheme.is_some_and(|scheme| scheme.as_str() != "http"),
                 "another protocol than HTTP to the app",
             ),
         ];
-        let restriction = restrictions
+        let own = restrictions
             .into_iter()
-            .find_map(|(applies, what)| applies.then_some((Protection::Closed, what)))
-            .or(is_entry_point_guarded.then_some((
-                Protection::Closed,
-                "middlewares on Traefik's entry point, such as a login",
-            )))
-            .or(has_other("middlewares", is_harmless)
-                .then_some((Protection::LanOnly, "middlewares")));
+            .find_map(|(applies, what)| applies.then_some((Protection::Closed, what)));
+        let (restriction, guard) = match own {
+            Some(own) => (Some(own), None),
+            None => middlewares::restriction(&setting("middlewares").unwrap_or_default(), context),
+        };
+        let port = url.map(|url| url.port).or_else(|| server("port").cloned());
         routes.extend(hosts.into_iter().map(|host| Route {
             host,
-            port: server("port").cloned(),
+            port: port.clone(),
             restriction,
+            guard: guard.clone(),
             location: (*location).clone(),
         }));
     }
     routes
+}
+
+/// The parts of `loadbalancer.server.url`.
+struct Url {
+    scheme: Text,
+    port: Text,
+    /// Whether its host is the service with the label.
+    is_own: bool,
+}
+
+impl Url {
+    fn of(url: &Text, app: &App<'_>, context: &mut Context<'_>) -> Self {
+        let (scheme, rest) = url.split_once(':').unwrap_or_default();
+        let authority = rest
+            .split(|letter| letter == '/')
+            .into_iter()
+            .next()
+            .unwrap_or_default();
+        let usual = if scheme.as_str() == "https" {
+            "443"
+        } else {
+            "80"
+        };
+        let (host, port) = authority
+            .rsplit_once(':')
+            .unwrap_or((authority, usual.into()));
+        let names =
+            ["container_name", "hostname"].map(|key| context.value(app.node.get(key)?).ok());
+        let is_own = names
+            .iter()
+            .flatten()
+            .map(String::as_str)
+            .chain([app.service])
+            .any(|name| name.eq_ignore_ascii_case(host.as_str()));
+        Self {
+            scheme,
+            port,
+            is_own,
+        }
+    }
 }
 
 /// Returns the names in ``Host(`a`) || Host(`b`, `c`)``, and whether the rule has nothing else.

@@ -4,28 +4,13 @@ use super::classify::{Purpose, is_media};
 use super::content::{Content, has_word, is_named_config};
 use super::parse::{Mount, Source};
 use super::places::place;
-use super::{flags, last_name};
+use super::{flags, last_name, viewers};
 use crate::compose::app::App;
 use crate::compose::context::Context;
-use crate::compose::facts::mounts::FOLDER;
+use crate::compose::facts::mounts::{BACKUP_TOOLS, FOLDER};
 use crate::compose::grouping::{MountKind, VolumeClaim};
 use crate::compose::text::Text;
 use crate::report::Severity;
-
-/// The words in the names and the images of services that back up other services.
-const BACKUP_TOOLS: [&str; 11] = [
-    "autorestic",
-    "backrest",
-    "backup",
-    "backups",
-    "borg",
-    "borgmatic",
-    "duplicacy",
-    "duplicati",
-    "duplicity",
-    "kopia",
-    "restic",
-];
 
 /// Where Linux and NAS systems mount further disks. A whole disk, or media on one, are rarely meant to move into the storage pool.
 const DISKS: [&str; 6] = [
@@ -81,6 +66,8 @@ pub(super) fn settle(
         }
         kind = MountKind::Fixed;
     }
+    mount.is_own =
+        matches!(kind, MountKind::Data(_)) && viewers::is_own_folder(app, mount, context);
     if let Some(volume) = context
         .neighbours
         .grouping
@@ -115,6 +102,7 @@ pub(super) fn settle(
         kind,
         has_config,
         can_fill,
+        is_own: mount.is_own,
         is_backup_tool: [app.service, app.raw_image()]
             .iter()
             .any(|text| has_word(text, &BACKUP_TOOLS)),

@@ -94,13 +94,17 @@ pub(super) fn add(
     context: &mut Context<'_>,
 ) -> Result<()> {
     let (target, location) = (&mount.target, &mount.location);
+    // Programs edit their files in /config or /data. One that has an `etc` of its own, as Unbound does, only reads them.
+    let is_for_reading =
+        !target.starts_with("/etc/") && target.split('/').any(|name| name == "etc");
     let advice = match volume {
+        Some(_) if is_for_reading => "If the app edits one, give it `write_once`.",
         Some(_) => "They are written into its volume once, so the app can edit them.",
         None => "If the app writes to it, use a volume instead.",
     };
     let guess = format!("{target} seems to hold config files. {advice}");
     let mut guess = Some(guess.as_str());
-    context.report.warn(location, format!("Your files don't replace the folder {}. The image's own files there stay visible. Add an empty entry to `files` for one that gets in the way, such as default.conf of nginx.", mount.target));
+    context.report.warn(location, "Your files don't replace the folder. The image's own files there stay visible. Add an empty entry to `files` for one that gets in the way, such as default.conf of nginx.");
     // Unlike the folders of these files, those of a file with `write_once` get its owner.
     let mut mounted = Vec::new();
     for one in found {
@@ -117,12 +121,11 @@ pub(super) fn add(
         }
         match volume {
             Some(volume) if file.get("secret").is_some() => context.report.warn(location, format!("{} is in no volume, because it has a secret. If the app shares it, or backups must have the app's edits, remove it from `files` and copy it into the volume {volume}.", one.target)),
-            Some(_) => {
+            Some(_) if !is_for_reading => {
                 file.set("write_once", true);
-                context.report.warn(location, format!("Your later edits of the files for {target} don't reach the app. Remove `write_once` from each file that only you edit."));
+                context.report.warn(location, "Your later edits of these files don't reach the app. Remove `write_once` from each file that only you edit.");
             }
-            None => {}
-        }
+            _ => {} }
         mounted.extend(
             file.get("write_once")
                 .is_none()

@@ -144,9 +144,17 @@ fn in_other_project(one: &Use<'_>, context: &Context<'_>) -> Option<String> {
     apart
         .iter()
         .flat_map(|(index, kind)| overlapping(index, kind, &one.place, &context.project.name))
+        // A viewer has a warning of its own.
+        .filter(|other| other.user.is_earlier || !is_viewed(one, other, context))
         .filter(|other| !has_same_volume(one.mount, FOLDER, other, context))
         .find(|other| !(one.purpose.is_copy() && one.mount.is_read_only && other.is_read_only()))
         .map(|other| explain(&other, &format!("{FOLDER}{}", one.place), context))
+}
+
+/// Whether one of the mounts is in an own folder, and the other one is that of a viewer.
+fn is_viewed(one: &Use<'_>, other: &Other<'_>, context: &Context<'_>) -> bool {
+    let viewers = &context.neighbours.grouping.viewers;
+    viewers.own_root(&one.place) != viewers.own_root(other.place)
 }
 
 fn describe(one: &Use<'_>, context: &Context<'_>) -> String {

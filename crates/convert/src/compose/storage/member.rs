@@ -34,14 +34,15 @@ pub(super) fn folder(
     // Docker shows the owners of the host. The provider's default does that only for a writable folder.
     folder.set("shift", !is_system);
     let guess = "The folder stays a folder of the member, which must have it. For a folder of a NAS, replace `source` and `shift` with `nfs` or `smb`, and set `owner`. On FUSE, it needs `shift = false`. IncusOS has only shares and volumes.";
+    if app.body.get("mounts").is_none() {
+        app.body.set("mounts", Object::default()).comment(
+            "Each `source` stays a folder of the member. Snapshots and backups leave it out.",
+        );
+    }
     let name = app
         .device_names
         .claim(&host_label(last_name(target), "host"), '-');
-    app.body
-        .child("mounts")
-        .set(&name, folder)
-        .comment(guess)
-        .origin(location);
+    app.body.child("mounts").set(&name, folder).origin(location);
     bind(app, source, mount);
     context.report.guess(location, guess);
     Ok(())

@@ -1,14 +1,20 @@
-//! Reads the short and the long form of a mount, and the top-level `volumes`.
+//! Reads the mounts of a service, and the top-level `volumes`.
+
+mod forms;
 
 use std::collections::HashMap;
+use std::path::Path;
+
+use forms::{Parts, Tmpfs, long_form, short_form};
 
 use super::content::looks_like_file;
 use super::shares::{Share, Shares};
 use crate::compose::app::App;
-use crate::compose::context::Context;
+use crate::compose::context::{Context, last_wins};
+use crate::compose::facts::mounts::normalize;
 use crate::compose::grouping::SharedVolume;
 use crate::compose::limits;
-use crate::compose::settings::clean_path;
+
 use crate::compose::text::{HIDDEN, Text};
 use crate::report::{Diagnostic, Location, Result};
 use crate::yaml::{Fields, Node};
@@ -24,6 +30,8 @@ pub(super) struct Mount {
     pub(super) subpath: Option<String>,
     /// The volume that the run has chosen for this mount and those that overlap with it.
     pub(super) shared: Option<SharedVolume>,
+    /// Whether the source seems to be a folder that only its app needs.
+    pub(super) is_own: bool,
 }
 
 /// A named volume, as the other projects on the Docker host see it.
@@ -129,27 +137,68 @@ fn declaration(
     })
 }
 
-/// Returns `None` for a tmpfs, which it adds to the app.
-pub(super) fn mount(
+/// An entry of a service's `volumes`.
+enum Entry<'n> {
+    Mount(Box<Mount>),
+    Tmpfs {
+        target: String,
+        size: Option<String>,
+        node: &'n Node,
+    },
+}
+
+/// Returns the mounts of a service, and adds each tmpfs to its app. The last entry for a path wins.
+pub(super) fn mounts(
     app: &mut App<'_>,
-    node: &Node,
     declared: &NamedVolumes,
     context: &mut Context<'_>,
-) -> Result<Option<Mount>> {
-    let parts = match Fields::of(node) {
-        Ok(fields) => long_form(app, node, fields, context)?,
-        Err(_) => Some(short_form(node, context)?),
+) -> Vec<Mount> {
+    let mut entries: Vec<Entry<'_>> = anonymous(app, context);
+    let anonymous = entries.len();
+    if let Some(list) = app.fields.take("volumes") {
+        context.each(list, |node, context| {
+            entry(app, node, declared, context).map(|one| entries.push(one))
+        });
+    }
+    let target = |entry: &Entry<'_>| match entry {
+        Entry::Mount(mount) => mount.target.clone(),
+        Entry::Tmpfs { target, .. } => target.clone(),
     };
-    let Some(Parts {
+    let mut entries = last_wins(entries, target);
+    // The volumes of the file get their names first.
+    let length = entries.len();
+    entries.rotate_left(anonymous.min(length));
+    let mut mounts = Vec::new();
+    for entry in entries {
+        match entry {
+            Entry::Mount(mount) => mounts.push(*mount),
+            Entry::Tmpfs { target, size, node } => limits::add_tmpfs(app, &target, size, node),
+        }
+    }
+    mounts
+}
+
+fn entry<'n>(
+    app: &App<'_>,
+    node: &'n Node,
+    declared: &NamedVolumes,
+    context: &mut Context<'_>,
+) -> Result<Entry<'n>> {
+    let Parts {
         source,
         is_path,
         target,
         is_read_only,
         subpath,
-    }) = parts
-    else {
-        return Ok(None);
+        tmpfs,
+    } = match Fields::of(node) {
+        Ok(fields) => long_form(node, fields, context)?,
+        Err(_) => short_form(node, context)?,
     };
+    let target = normalize(Path::new(context.known(&target, &node.location)?));
+    if let Some(Tmpfs { size }) = tmpfs {
+        return Ok(Entry::Tmpfs { target, size, node });
+    }
     let named = source
         .as_ref()
         .filter(|_| !is_path)
@@ -175,10 +224,7 @@ pub(super) fn mount(
         Some(node) => below(source, &node, context)?,
         None => (source, None),
     };
-    let target = context
-        .known(&clean_path(&target), &node.location)?
-        .to_owned();
-    Ok(Some(Mount {
+    Ok(Entry::Mount(Box::new(Mount {
         source,
         target,
         is_read_only,
@@ -186,26 +232,25 @@ pub(super) fn mount(
         volume: named.map(|(_, volume)| volume.clone()),
         subpath,
         shared: None,
-    }))
+        is_own: false,
+    })))
 }
 
-/// Adds the anonymous volumes of the service's container that the file doesn't list.
-pub(super) fn add_anonymous(app: &App<'_>, mounts: &mut Vec<Mount>, context: &Context<'_>) {
+/// Returns the anonymous volumes of the service's container.
+fn anonymous(app: &App<'_>, context: &Context<'_>) -> Vec<Entry<'static>> {
     let container = context.options.container(app.service);
-    for path in container.iter().flat_map(|one| &one.anonymous_volumes) {
-        let target = clean_path(&path.as_str().into()).as_str().to_owned();
-        if mounts.iter().all(|mount| mount.target != target) {
-            mounts.push(Mount {
-                source: Source::Anonymous(app.label.clone()),
-                target,
-                is_read_only: false,
-                location: app.node.location.clone(),
-                volume: None,
-                subpath: None,
-                shared: None,
-            });
-        }
-    }
+    let paths = container.iter().flat_map(|one| &one.anonymous_volumes);
+    let mount = |path: &String| Mount {
+        source: Source::Anonymous(app.label.clone()),
+        target: normalize(Path::new(path)),
+        is_read_only: false,
+        location: app.node.location.clone(),
+        volume: None,
+        subpath: None,
+        shared: None,
+        is_own: false,
+    };
+    paths.map(|path| Entry::Mount(mount(path).into())).collect()
 }
 
 /// Applies `volume.subpath`. Only a volume keeps it apart from its source.
@@ -242,138 +287,3 @@ fn path_source(path: Text) -> Source {
         Text::join([&".".into(), &path], "/")
     })
 }
-
-fn looks_like_path(source: &Text) -> bool {
-    source.as_str().starts_with(['.', '~', HIDDEN]) || source.as_str().contains('/')
-}
-
-struct Parts {
-    source: Option<Text>,
-    is_path: bool,
-    target: Text,
-    is_read_only: bool,
-    subpath: Option<Node>,
-}
-
-fn short_form(node: &Node, context: &mut Context<'_>) -> Result<Parts> {
-    let mut parts = context.text(node)?.split(|letter| letter == ':');
-    let has_options =
-        parts.len() == 3 || parts.len() == 2 && !parts[1].as_str().starts_with(['/', HIDDEN]);
-    let options = parts.pop_if(|_| has_options).unwrap_or_default();
-    let mut is_read_only = false;
-    for option in context.known(&options, &node.location)?.split(',') {
-        match option {
-            "ro" => is_read_only = true,
-            "" | "rw" => {}
-            "z" | "Z" | "cached" | "delegated" | "consistent" | "private" | "rprivate" => {
-                context.report.ignore(&node.location, UNNEEDED_OPTION)
-            }
-            "nocopy" | "shared" | "rshared" | "slave" | "rslave" => {
-                context.report.warn(&node.location, DROPPED_OPTION)
-            }
-            _ => return Err(node.error(MALFORMED)),
-        }
-    }
-    let (target, source) = (
-        parts
-            .pop()
-            .filter(|_| parts.len() <= 1)
-            .ok_or_else(|| node.error(MALFORMED))?,
-        parts.pop(),
-    );
-    let is_path = source.as_ref().is_some_and(looks_like_path);
-    Ok(Parts {
-        source,
-        is_path,
-        target,
-        is_read_only,
-        subpath: None,
-    })
-}
-
-fn long_form(
-    app: &mut App<'_>,
-    node: &Node,
-    mut fields: Fields<'_>,
-    context: &mut Context<'_>,
-) -> Result<Option<Parts>> {
-    let [
-        r#type,
-        source,
-        target,
-        read_only,
-        consistency,
-        bind,
-        volume,
-        tmpfs,
-    ] = [
-        "type",
-        "source",
-        "target",
-        "read_only",
-        "consistency",
-        "bind",
-        "volume",
-        "tmpfs",
-    ]
-    .map(|key| fields.take(key));
-    fields.finish(&mut context.report);
-    consistency.inspect(|node| context.report.ignore(&node.location, UNNEEDED_OPTION));
-    let mut subpath = None;
-    for (key, option) in [bind, volume, tmpfs]
-        .into_iter()
-        .flatten()
-        .map(Node::entries)
-        .collect::<Result<Vec<_>>>()?
-        .concat()
-    {
-        match &*key {
-            "size" => {}
-            "subpath" => subpath = Some(option),
-            "create_host_path" | "selinux" => {
-                context.report.ignore(&option.location, UNNEEDED_OPTION)
-            }
-            _ => context.report.warn(&option.location, DROPPED_OPTION),
-        }
-    }
-    let target = context.text(target.ok_or_else(|| node.error("The mount has no `target`."))?)?;
-    let is_path = match r#type
-        .map(|node| context.value(node))
-        .transpose()?
-        .as_deref()
-    {
-        Some("bind") => true,
-        Some("volume") => false,
-        Some("tmpfs") => {
-            let size = tmpfs
-                .and_then(|options| options.get("size"))
-                .map(|size| limits::size(size, context))
-                .transpose()?;
-            limits::add_tmpfs(
-                app,
-                context.known(&clean_path(&target), &node.location)?,
-                size,
-                node,
-            );
-            return Ok(None);
-        }
-        _ => return Err(node.error("The `type` of a mount must be bind, volume or tmpfs.")),
-    };
-    let source = source.map(|node| context.text(node)).transpose()?;
-    // `docker compose config --no-interpolate` gives the type `volume` to each source that begins with a variable.
-    let is_path = is_path || source.as_ref().is_some_and(looks_like_path);
-    Ok(Some(Parts {
-        source,
-        is_path,
-        target,
-        is_read_only: context.is_on(read_only)?,
-        subpath,
-    }))
-}
-
-const MALFORMED: &str = "Expected a mount such as `./data:/data` or `data:/data:ro`.";
-
-const UNNEEDED_OPTION: &str = "Incus doesn't need this option of a mount.";
-
-const DROPPED_OPTION: &str =
-    "The options of this mount are left out, except for `ro` and the size of a tmpfs.";

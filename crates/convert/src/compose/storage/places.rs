@@ -52,7 +52,10 @@ pub(super) fn groups<'m>(
     let places = HashSet::<String>::from_iter(uses.iter().map(|one| one.place.clone()));
     let mut groups = BTreeMap::<String, Vec<_>>::new();
     for one in uses {
-        let root = parents(&one.place).find(|parent| places.contains(*parent));
+        let viewers = &context.neighbours.grouping.viewers;
+        let own_root = viewers.own_root(&one.place);
+        let root = parents(&one.place)
+            .find(|parent| places.contains(*parent) && viewers.own_root(parent) == own_root);
         groups
             .entry(root.unwrap_or(&one.place).to_owned())
             .or_default()

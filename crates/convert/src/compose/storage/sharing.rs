@@ -24,6 +24,11 @@ pub(super) fn keep(group: &mut Group<'_>, context: &mut Context<'_>) {
 fn with_other_project(group: &Group<'_>, context: &Context<'_>) -> Option<String> {
     let (all, failed) = (&context.neighbours.all, &context.neighbours.failed);
     let others = |index, kind| overlapping(index, kind, &group.root, &context.project.name);
+    let viewers = &context.neighbours.grouping.viewers;
+    let is_own = group
+        .uses
+        .iter()
+        .any(|one| one.place == group.root && one.mount.is_own);
     // A project with errors may follow later. But one that mounts a parent is often a tool for Docker, which never will.
     let later = others(failed, KEPT)
         .chain(others(failed, REPLACED))
@@ -31,7 +36,10 @@ fn with_other_project(group: &Group<'_>, context: &Context<'_>) -> Option<String
     let other = others(all, KEPT)
         .chain(others(all, REPLACED).filter(|other| !other.user.is_earlier))
         .chain(later)
-        .next()?;
+        .find(|other| {
+            viewers.own_root(other.place) == viewers.own_root(&group.root)
+                && !(is_own && other.is_earlier_viewer(&group.root))
+        })?;
     Some(format!(
         "The folder shares files with {other}, so both projects need the same `member`."
     ))
@@ -62,6 +70,7 @@ fn keep_on_member(one: &mut Use<'_>, reason: &str, context: &mut Context<'_>) {
         && !context.variables.has_secret(one.source)
         && let Some(source) = on_member(one.source, context)
     {
+        let has_data = matches!(one.purpose, Purpose::Volume { .. }) && !one.mount.is_read_only;
         *one.purpose = Purpose::HostFolder {
             source,
             is_system: false,
@@ -77,7 +86,14 @@ fn keep_on_member(one: &mut Use<'_>, reason: &str, context: &mut Context<'_>) {
         };
         let message =
             format!("{reason} Snapshots and backups leave out a folder of the member.{obstacle}");
-        context.report.add(severity, &one.mount.location, message);
+        if has_data {
+            context.output.unprotected.insert(one.service.to_owned());
+            context
+                .report
+                .add_urgent(Severity::Warning, &one.mount.location, message);
+        } else {
+            context.report.add(severity, &one.mount.location, message);
+        }
     }
 }
 

@@ -122,12 +122,9 @@ impl Volumes {
             .set(&name, volume)
             .origin(&mount.location);
         if key.starts_with(FOLDER) && matches!(content, Content::Unknown | Content::LeftBehind) {
-            let guess = format!(
-                "{} seems to hold the app's own data, so it becomes a volume. If people or other programs fill it, use `mounts`.",
-                mount.target
-            );
-            attribute.comment(&guess);
-            context.report.guess(&mount.location, guess);
+            attribute
+                .comment("This was a folder. If people or other programs fill it, use `mounts`.");
+            context.report.guess(&mount.location, "The folder seems to hold the app's own data, so it becomes a volume. If people or other programs fill it, use `mounts`.");
         }
         app.volumes.push(ConvertedVolume {
             target: mount.target.clone(),

@@ -159,3 +159,14 @@ fn a_single_file_with_data_stays_on_the_member() {
         .has(r#"readonly = "false""#)
         .reports(Severity::Warning, 4, "single file with data");
 }
+
+#[test]
+fn later_edits_reach_a_file_below_an_etc_folder() {
+    mounted(
+        "./unbound:/opt/unbound/etc/unbound",
+        &["unbound/a-records.conf"],
+    )
+    .has(r#"unbound = { path = "/opt/unbound/etc/unbound" }"#)
+    .has("a-records.conf")
+    .lacks("write_once =");
+}

@@ -64,7 +64,7 @@ fn env_file_loses_to_environment_and_a_missing_one_becomes_a_variable() {
 #[test]
 fn an_override_extends_replaces_and_resets() {
     let compose = web(
-        "command: [a]\nports: ['80:80']\nenvironment: [A=1, B=1]\nvolumes: ['one:/data']\nuser: '1'",
+        "command: [a]\nports: ['80:80']\nenvironment: {A: 1, B: 1}\nvolumes: ['one:/data']\nuser: '1'",
     );
     let change = "services:\n  web:\n    command: [b]\n    ports: !override ['81:80']\n    environment: {A: '2', B: !reset null}\n    volumes: ['two:/data']\n    user: !reset null\n";
     project(

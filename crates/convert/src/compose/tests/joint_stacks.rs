@@ -81,8 +81,11 @@ fn volumes_of_one_name_stay_apart_in_a_chain_of_projects() {
 #[test]
 fn the_stack_has_the_needs_of_all_its_projects() {
     let with = |more| web(&format!("{DATA}\n{more}"));
-    projects(&[with("ports: ['81:80']"), with("ports: ['82:80']\ndevices: [/dev/ttyUSB0]")])
-        .has("member = var.shared_data_member isolated = var.a_web_address != null && var.b_web_address != null");
+    projects(&[
+        with("ports: ['81:80']"),
+        with("ports: ['82:80']\ndevices: [/dev/ttyUSB0]"),
+    ])
+    .has("member = var.b_member isolated = var.a_web_address != null && var.b_web_address != null");
     projects(&[web(DATA), with("network_mode: host")])
         .says(
             "a/compose.yaml",

@@ -17,6 +17,7 @@ fn onto(has_cheap_snapshots: bool, volumes: &[&str], text: &str) -> Outcome {
     project(&[("compose.yaml", text)], |options| {
         options.destination = Arc::new(Destination {
             has_cheap_snapshots: Some(has_cheap_snapshots),
+            is_cluster: None,
             images: [("nginx".to_owned(), image)].into(),
         });
     })

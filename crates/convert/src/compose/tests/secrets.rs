@@ -241,3 +241,15 @@ fn files_of_logins_and_files_that_others_cannot_read_are_secret() {
     .has(r#"secret = "FILE_ID""#)
     .has(r#"mode = "0600""#);
 }
+
+#[test]
+fn a_password_that_is_a_word_changes_no_path_and_no_text_unreported() {
+    service("environment: {ADMIN_PASSWORD: photos, LIBRARY: /srv/photos/all, TITLE: my photos}")
+        .has(r#"LIBRARY = "/srv/photos/all""#)
+        .reports(
+            Severity::Guess,
+            4,
+            "TITLE has the value of the secret `admin_password`",
+        );
+    service("environment: {TOKEN: x7Kq29abcd, HOOK: /hooks/x7Kq29abcd}").lacks("x7Kq29abcd");
+}

@@ -1,5 +1,7 @@
 //! Declares the variables, and tells the user which ones to set.
 
+use std::collections::BTreeMap;
+
 use super::{Variable, VariableKind, Variables};
 use crate::compose::converted::RequiredVariable;
 use crate::hcl::{Block, Expr, Object};
@@ -23,20 +25,25 @@ impl Variables {
         let used = self.all.iter().filter(|one| one.is_used && !one.is_secret);
         used.filter_map(required).collect()
     }
-    /// Declares the variables that the result uses, and reports those that the user must set.
-    pub(in crate::compose) fn into_blocks(mut self, report: &mut Report) -> Vec<Block> {
-        let mut blocks = Vec::new();
+    /// Declares the variables that the result uses, and reports those that the user must set. Returns the shared ones apart, by name.
+    pub(in crate::compose) fn into_blocks(
+        mut self,
+        report: &mut Report,
+    ) -> (Vec<Block>, BTreeMap<String, Block>) {
+        let (mut blocks, mut shared) = (Vec::new(), BTreeMap::new());
         for variable in std::mem::take(&mut self.all)
             .into_iter()
             .filter(|one| one.is_used)
         {
             let is_in_file = self.is_in_file(&variable);
             variable.report_secret(is_in_file, report);
-            if !is_in_file {
+            if variable.is_shared {
+                shared.insert(variable.name.clone(), variable.into_block(report));
+            } else if !is_in_file {
                 blocks.push(variable.into_block(report));
             }
         }
-        blocks
+        (blocks, shared)
     }
 }
 
@@ -52,6 +59,9 @@ impl Variable {
             .filter(|(other, location)| *location != self.origin || !is_itself(other))
         {
             report.guess(location, format!("{other} has the same value as the secret `{name}`, so it uses that one. If they are unrelated, give it a secret of its own."));
+        }
+        for (what, location) in &self.repetitions {
+            report.guess(location, format!("{what} has the value of the secret `{name}`, so it changes with that secret. If they are unrelated, write the text there."));
         }
         if self.is_secret && self.value.as_deref() == Some("") {
             let step = if is_in_file {
@@ -108,6 +118,9 @@ impl Variable {
                 body.set("description", description);
             }
             (VariableKind::Optional(description, default), _) => {
+body = body.with("description", description).with("default", default);
+}
+(VariableKind::Unsure(description, default), _) => {
                 report.todo(
                     &origin,
                     format!("Check the variable `{name}`. {description}"),

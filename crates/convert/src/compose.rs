@@ -57,6 +57,7 @@ mod storage;
 // The order of the steps, and of the projects.
 mod batch;
 mod discover;
+mod lost_shell;
 mod project;
 mod run;
 mod running;

@@ -32,6 +32,10 @@ pub struct RunningService {
     pub environment: BTreeMap<String, String>,
     /// Their paths in the container.
     pub anonymous_volumes: Vec<String>,
+    /// The sources of its bind mounts, by their paths in the container.
+    pub binds: BTreeMap<String, String>,
+    /// The published port of each port of the container, such as `80/tcp`. A port that has several is left out.
+    pub ports: BTreeMap<String, String>,
 }
 
 impl fmt::Debug for RunningService {

@@ -22,7 +22,7 @@ pub(super) struct Mapping {
     /// `None` stands for all addresses of the host.
     address: Option<Text>,
     /// `None` stands for a random port.
-    published: Option<Text>,
+    pub(super) published: Option<Text>,
     pub(super) target: Text,
     pub(super) is_udp: bool,
     location: Location,

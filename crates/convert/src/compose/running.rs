@@ -8,12 +8,11 @@ use super::batch::{self, Fate};
 use super::cache::Cache;
 use super::context::Context;
 use super::docker::{Deployment, DockerHost, RUNNING, Running};
-use super::environment::container;
-use super::load;
 use super::neighbours::Neighbours;
 use super::options::{Layout, Options};
 use super::output_folder::OutputFolder;
 use super::run::Batch;
+use super::{load, lost_shell};
 use crate::input::Remembered;
 use crate::report::{Location, Report};
 
@@ -76,10 +75,7 @@ fn shell(options: &Options, cache: &mut Cache) -> Option<BTreeMap<String, String
     let neighbours = Neighbours::default();
     let mut context = Context::new(options, &neighbours, cache).ok()?;
     let document = load::document(&mut context, cache).0?;
-    Some(container::infer_shell(
-        document.get("services")?,
-        &mut context,
-    ))
+    Some(lost_shell::infer(document.get("services")?, &mut context))
 }
 
 /// Returns the name that an earlier run has given the project. The other projects of its file don't count.

@@ -134,6 +134,26 @@ impl Container {
         mounts.filter_map(|mount| mount.name.as_deref().filter(|_| mount.r#type == "volume"))
     }
 
+    fn binds(&self) -> BTreeMap<String, String> {
+        let binds = self
+            .mounts
+            .iter()
+            .flatten()
+            .filter(|one| one.r#type == "bind");
+        binds
+            .map(|one| (one.destination.clone(), one.source.clone()))
+            .collect()
+    }
+
+    fn ports(&self) -> BTreeMap<String, String> {
+        let bindings = self.host_config.port_bindings.iter().flatten();
+        let single = bindings.filter_map(|(port, bindings)| match bindings.as_deref()? {
+            [binding] => Some((port.clone(), binding.get("HostPort")?.clone())),
+            _ => None,
+        });
+        single.collect()
+    }
+
     fn label(&self, key: &str) -> &str {
         let labels = self.config.labels.as_ref();
         labels
@@ -202,6 +222,8 @@ impl Details<'_> {
                     environment: variables
                         .map(|(key, value)| (key.into(), value.into()))
                         .collect(),
+                    binds: raw.binds(),
+                    ports: raw.ports(),
                     anonymous_volumes: anonymous.map(|one| one.target.clone()).collect(),
                 };
                 let project = inventory.projects.entry(project);

@@ -100,7 +100,7 @@ fn running(name: &str, services: &[(&str, &str)]) -> Running {
             environment: pairs
                 .map(|(key, value)| (key.to_owned(), value.to_owned()))
                 .collect(),
-            anonymous_volumes: Vec::new(),
+            ..RunningService::default()
         };
         ((*service).to_owned(), container)
     };
@@ -167,6 +167,29 @@ fn the_containers_tell_what_the_shell_had() {
         .lacks("hunter22")
         .lacks("swordfish");
     assert!(outcome.secrets.contains(&secret("a_pw", "hunter22")));
+    assert_eq!(batch.required, []);
+}
+
+#[test]
+fn the_ports_and_the_mounts_tell_what_the_shell_had() {
+    let settings = "ports: ['${WEB:-80}:80', '${DNS:-53}:53/udp']\nvolumes: ['${DISK:-/mnt}/media/:/media', '~/app.conf:/etc/app.conf', '${DATA:-./data}:/data']";
+    let mut project = running("a", &[("web", "")]);
+    let pair = |(key, value): (&str, &str)| (key.to_owned(), value.to_owned());
+    let container = project.services.get_mut("web").expect("a service");
+    container.ports = [("80/tcp", "8081"), ("53/udp", "53")].map(pair).into();
+    let binds = [
+        ("/media", "/srv/tank/media"),
+        ("/etc/app.conf", "/far/home/app.conf"),
+        ("/data", "/far/a/data"),
+    ];
+    container.binds = binds.map(pair).into();
+    let (outcome, batch) =
+        Move::new(&[("a/compose.yaml", &web(settings)), ("home/app.conf", "")]).convert(&[project]);
+    outcome
+        .has(r#""a_web" { type = string default = "8081" }"#)
+        .has(r#""a_dns" { type = string default = "53" }"#)
+        .has(r#"default = "/srv/tank""#)
+        .has("_host/far/home/app.conf");
     assert_eq!(batch.required, []);
 }
 

@@ -109,11 +109,12 @@ bench: prerequisites ## Run the benchmarks of docs/performance.md [ARGS="plan cr
 # With LAB_INCUS=7.0 the lab also has the images of acceptance/images/recipes, such as postgres:17.
 # With LAB_INCUS=incusos its members run Incus 7.0, and imitate the network and the API of IncusOS.
 # With GUESTS="box1 vm1" they run virtual machines, and have these images of acceptance/vms/build.
+# With LAB_INCUS=7.0 DOCKER=1 the first member also runs Docker.
 MEMBERS ?= 1
 lab-up: lab-prerequisites ## Start a lab: a temporary Incus to try things on [MEMBERS=3] [LAB_INCUS=7.0|incusos|monthly] [GUESTS=box1]
 	@$(if $(GUESTS)$(filter 7.0 incusos monthly,$(LAB_INCUS)),$(IMAGES))
 	@$(MONTHLY)
-	@$(ACCEPTANCE) lab up --members $(MEMBERS) $(GUESTS:%=--guest %)
+	@$(ACCEPTANCE) lab up --members $(MEMBERS) $(GUESTS:%=--guest %) $(if $(DOCKER),--docker)
 
 lab-down: ## Remove the lab that this checkout started, or another one [LAB=ID]
 	@$(ACCEPTANCE) lab down $(LAB)

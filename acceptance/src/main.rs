@@ -23,6 +23,7 @@ const USAGE: &str = "usage:
   acceptance lab up [--members N] [--name SLUG]   bring up a lab that stays until it is taken down;
                                                   LAB_INCUS=7.0 in the environment: with the newer Incus and real programs
                                                   --guest box1: with emulated virtual machines, and this image
+                                                  --docker, as the last option: with Docker beside the first member
   acceptance lab down [ID | --stale | --all]      take down the lab that this checkout brought up, a lab, those without a
                                                   runner, all
   acceptance lab list                             labs on this machine
@@ -105,7 +106,8 @@ fn run(words: &[&str]) -> Result<u8> {
 fn lab_up(options: &[&str]) -> Result<()> {
     interrupt::listen()?;
     let (mut members, mut slug, mut guests) = (1, "hand", Vec::new());
-    for option in options.chunks(2) {
+    let without_docker = options.strip_suffix(&["--docker"]);
+    for option in without_docker.unwrap_or(options).chunks(2) {
         match option {
             ["--members", number] => {
                 members = number.parse().context("--members needs a number")?
@@ -126,11 +128,20 @@ fn lab_up(options: &[&str]) -> Result<()> {
         // Don't drop the lab's image registry, because it must outlive this process. The lab's teardown stops it.
         std::mem::forget(lab.mirror()?);
     }
+    let mut exports = String::new();
+    if without_docker.is_some() {
+        lab.bridge_uplinks()?;
+        lab.enable_nat()?;
+        let docker = lab.docker_before_incus()?;
+        let variables = docker.environment().into_iter();
+        exports.extend(variables.map(|(name, value)| format!("\n  export {name}={value}")));
+        std::mem::forget(docker);
+    }
     let entrance = lab.enter_script();
     let record = lab.keep()?;
     println!("{} is up with {}.", record.id, describe_lab(&record));
     println!(
-        "Open a shell on its network, and use it with incus, tofu and curl:\n\n  sh {}",
+        "Open a shell on its network, and use it with incus, tofu and curl:\n\n  sh {}{exports}",
         entrance.display()
     );
     println!("\nTake it down:\n\n  make lab-down LAB={}", record.id);

@@ -35,7 +35,7 @@ impl Lab {
     }
 
     /// Puts the card of each member into the bridge `br0`, which takes over the member's address.
-    pub(crate) fn bridge_uplinks(&self) -> Result<()> {
+    pub fn bridge_uplinks(&self) -> Result<()> {
         for member in self.members() {
             let script = format!("ip link add br0 up address $(cat /sys/class/net/eth0/address) type bridge; ip address flush dev eth0
                  ip link set eth0 master br0; ip address add {}/24 dev br0", member.place().address);

@@ -22,6 +22,9 @@ use crate::convert::destination;
 use crate::fleet::Result;
 use crate::secret::Import;
 
+/// The projects that stay with Docker, each with its reasons.
+type Staying = BTreeMap<String, Vec<String>>;
+
 pub(super) struct Plan {
     /// The conversion of the projects that the folder doesn't have yet.
     pub(super) batch: Batch,
@@ -29,8 +32,7 @@ pub(super) struct Plan {
     pub(super) record: Record,
     /// The groups that move, each with the bytes of its data.
     pub(super) groups: Vec<(Group, u64)>,
-    /// The projects that stay with Docker, each with its reasons.
-    pub(super) staying: BTreeMap<String, Vec<String>>,
+    pub(super) staying: Staying,
 }
 
 pub(super) struct Planner<'a> {
@@ -113,7 +115,7 @@ impl Planner<'_> {
     }
 
     /// Returns the projects that the user wants to move. Also returns reasons for those that can't, whatever they declare.
-    fn choose(&self) -> Result<(BTreeSet<String>, BTreeMap<String, Vec<String>>)> {
+    fn choose(&self) -> Result<(BTreeSet<String>, Staying)> {
         let (record, named) = (self.migration.journal.record(), &self.args.projects);
         let (mut chosen, mut staying) = (BTreeSet::new(), BTreeMap::new());
         self.args.check_names(self.inventory)?;

@@ -8,9 +8,10 @@ use super::context::dotenv::Pair;
 use super::docker::RunningService;
 use super::environment::container::has_value;
 use super::environment::declared;
+use super::facts::mounts::normalize;
 use super::files::local_path;
 
-use super::{paths, ports};
+use super::ports;
 use crate::yaml::Node;
 
 /// A value with unset variables, and what Compose has made of it.
@@ -179,9 +180,4 @@ impl Equation<'_> {
                 .collect()
         })
     }
-}
-
-/// Returns a path as Docker reports it.
-fn normalize(path: &Path) -> String {
-    paths::normalize(path).to_string_lossy().into_owned()
 }

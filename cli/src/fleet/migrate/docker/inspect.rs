@@ -15,6 +15,9 @@ pub(super) const SERVICE: &str = "com.docker.compose.service";
 
 type Texts = Option<BTreeMap<String, String>>;
 
+/// It has the keys `HostIp` and `HostPort`.
+type Binding = BTreeMap<String, String>;
+
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub(super) struct Info {
@@ -84,7 +87,7 @@ struct Config {
 struct HostConfig {
     restart_policy: RestartPolicy,
     network_mode: String,
-    port_bindings: Option<BTreeMap<String, Option<Vec<BTreeMap<String, String>>>>>,
+    port_bindings: Option<BTreeMap<String, Option<Vec<Binding>>>>,
 }
 
 #[derive(Deserialize)]

@@ -127,7 +127,8 @@ mod tests {
 
         /// Writes a file of the source, which was changed this many seconds ago.
         fn write(&self, name: &str, text: &str, age: u64) -> SystemTime {
-            let time = SystemTime::from(Timestamp::now()) - Duration::from_secs(age);
+            let time =
+                SystemTime::try_from(Timestamp::now()).expect("a time") - Duration::from_secs(age);
             self.write_at(name, text, time);
             time
         }

@@ -51,7 +51,11 @@ impl Router<'_> {
     /// Returns the forwards that must change. `on_trial` lists the workloads whose health is being checked.
     pub(crate) fn changes(&self, on_trial: &[&Workload], now: Moment) -> Vec<Route> {
         let mut wanted = Wanted::new();
-        if let Some(service) = &self.inputs.spec.service {
+        // A stopped app leaves the member's ports to other programs, as a stopped container of Docker does.
+        let is_served = |service: &&Service| {
+            !self.inputs.rollout_record.is_stopped || service.address.is_some()
+        };
+        if let Some(service) = self.inputs.spec.service.as_ref().filter(is_served) {
             let targets = self.targets(service, on_trial).into_values();
             wanted.extend(targets.filter_map(|target| self.rules(service, target)));
         }

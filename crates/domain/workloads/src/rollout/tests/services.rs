@@ -471,3 +471,11 @@ fn an_app_that_waits_for_its_member_keeps_its_endpoint() {
     let replaced = "0 g0 v1 lost @m2, 0 g1 v1 running healthy @m1";
     assert_eq!(endpoints(replaced), ["192.0.2.1:80"]);
 }
+
+#[test]
+fn a_stopped_app_frees_the_ports_of_its_member() {
+    let web = spec_with_service("v1 x1 alone", "80");
+    let mut there = service_fixture("v1 x1 alone", "0 g0 v1 stopped @m2", "web-0-g0");
+    there.rollout_record.is_stopped = true;
+    assert_eq!(steps(&web, &there), "m2 to");
+}

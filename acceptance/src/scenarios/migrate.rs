@@ -126,11 +126,16 @@ fn on_one_server(context: &Context) -> Result<()> {
         "--skip tool/updater",
         "pass --yes",
     ])?;
+    server
+        .sh(&format!("unset TF_VAR_state_key; ! {MIGRATE} --yes"))?
+        .says("TF_VAR_state_key is unset")?;
     server.sh("[ ! -e shop.tf ] && [ ! -e migrate.json ]")?;
 
     server.while_writing(|| {
         let run = server.start(&format!("{MIGRATE} --yes"))?.wait()?;
-        server.site.note(&run.describe());
+        let mut lines = run.output.lines();
+        let time = lines.find(|line| line.contains("The switch took"));
+        server.site.note(time.unwrap_or_default());
         run.failed()?
             .says_all(&["Moved to Incus: shop.", "It runs under Docker"])
             .map(drop)
@@ -158,7 +163,7 @@ fn on_one_server(context: &Context) -> Result<()> {
 }
 
 fn go_back_and_move_again(server: &Server) -> Result<()> {
-    server.sh("$CTL exec shop-web -- sh -c 'echo new >/data/on-incus'")?;
+    server.sh("$CTL exec shop-web -- sh -c 'echo written-on-incus >/data/on-incus'")?;
     server
         .sh(&format!("{MIGRATE} --back shop --yes"))?
         .says_all(&["Docker will lack all writes", "shop-web-data"])?;
@@ -170,9 +175,11 @@ fn go_back_and_move_again(server: &Server) -> Result<()> {
 
     server.sh(&format!("rows $SERVER >confirmed; {MIGRATE} shop --yes"))?;
     server.expect_moved()?;
-    let rescues = server.sh("$CTL snapshots --stack shop")?;
-    server.site.note(&rescues.describe());
-    rescues.says("rescue").map(drop)
+    let rescued =
+        "for id in $($CTL snapshots --stack shop | awk '$2 == \"rescue\" { print $1 }'); do
+        $CTL files shop-web $id /data/on-incus || true
+    done";
+    server.sh(rescued)?.says("written-on-incus").map(drop)
 }
 
 fn over_ssh_with_kills(context: &Context) -> Result<()> {

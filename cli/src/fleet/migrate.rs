@@ -17,6 +17,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use clap::Args;
+use convert::outline;
 use domain_automation::migrate::{Container, Group, Phase};
 use domain_automation::usage::size;
 use reconcile::observe::facts;
@@ -27,7 +28,7 @@ use super::tofu::{self, Tofu};
 use super::{Result, cluster_of, interruptible, text};
 use crate::convert::{absolute_folder, save, summary};
 use crate::output::Palette;
-use crate::secret::{Import, PASSPHRASE_VARIABLE};
+use crate::secret::{Import, PASSPHRASE_VARIABLE, input};
 use crate::{key, project};
 use docker::{Docker, Inventory};
 use journal::Journal;
@@ -119,9 +120,7 @@ pub(super) async fn run(args: Migrate) -> Result<ExitCode> {
     if !project::exists(folder) {
         return Err("this folder is no project. Run `homelabctl init` in a new folder, and this command there".into());
     }
-    if key::is_used(folder)? && key::passphrase::exported().is_none() {
-        return Err(format!("{PASSPHRASE_VARIABLE} is unset. Run `{}`", key::EXPORT).into());
-    }
+    check_key(folder)?;
     tofu::check(&args.tofu).await?;
     let (cluster, journal) = (cluster_of(folder)?, Journal::open()?);
     let recorded = journal.record().projects.into_values();
@@ -162,6 +161,22 @@ pub(super) async fn run(args: Migrate) -> Result<ExitCode> {
         outcomes
     };
     Box::pin(report::print(&migration, &outcomes)).await
+}
+
+/// Without the key, the conversion would leave the secrets out of the project, and OpenTofu would fail after it.
+fn check_key(folder: &Path) -> Result<()> {
+    let files = outline::read_folder(folder)?;
+    let mut blocks = files.values().flat_map(|text| outline::blocks(text));
+    let is_needed = blocks.any(|block| block.header() == ["variable", "state_key"]);
+    if !is_needed || input::exported(PASSPHRASE_VARIABLE).is_some() {
+        return Ok(());
+    }
+    let advice = if key::is_used(folder)? {
+        format!("Run `{}`", key::EXPORT)
+    } else {
+        "Export it with the passphrase of this project".to_owned()
+    };
+    Err(format!("{PASSPHRASE_VARIABLE} is unset. {advice}").into())
 }
 
 async fn move_in(migration: &Migration<'_>, args: &Migrate) -> Result<Vec<Outcome>> {
@@ -215,7 +230,7 @@ async fn move_in(migration: &Migration<'_>, args: &Migrate) -> Result<Vec<Outcom
             "Wrote the HCL into this folder. The converter's full report is in {}.",
             path.display()
         );
-        save::save(
+        let saved = save::save(
             batch.conversion,
             folder,
             import,
@@ -223,6 +238,23 @@ async fn move_in(migration: &Migration<'_>, args: &Migrate) -> Result<Vec<Outcom
         )?;
         preview::save_variables(&variables)?;
         text::print([written])?;
+        // An app with another password than its data may even count as healthy.
+        let conflicts = Vec::from_iter(
+            saved
+                .lines()
+                .filter_map(|line| line.strip_prefix("Warning: ")),
+        );
+        if !conflicts.is_empty() {
+            let conflicts = conflicts.join(
+                "
+",
+            );
+            return Err(format!(
+                "{conflicts}
+Docker still serves all projects. Run the command again when the secrets are right."
+            )
+            .into());
+        }
     }
     let failure = migration.create(&groups).await.map_err(|error| {
         format!("{error}\nDocker still serves all projects. Correct the cause, and run the command again.")

@@ -248,7 +248,7 @@ fn claim_names(
             report.error(
                 &location,
                 format!(
-                    "{} exists with other content. To rename this project, {RENAME}.",
+                    "{} exists with other content. If it is left from an earlier conversion, delete it. To rename this project, {RENAME}.",
                     path.display()
                 ),
             );

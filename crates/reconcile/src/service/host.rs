@@ -168,6 +168,7 @@ async fn address_on_linux(
         };
         let is_lan = is_nic(name) || state.bridge.upper_devices.iter().any(is_nic);
         let rank = (
+            is_bridge_of_docker(name),
             state.state != "up",
             !is_lan,
             type_of(name) == "bridge",
@@ -180,9 +181,22 @@ async fn address_on_linux(
     Ok(found.into_iter().min().map(|(.., address)| address))
 }
 
+/// Incus may not recognise the NIC in a LAN bridge, such as a veth. A bridge of Docker would then rank as high.
+fn is_bridge_of_docker(name: &str) -> bool {
+    let is_id = |id: &str| id.len() == 12 && id.bytes().all(|one| one.is_ascii_hexdigit());
+    name.starts_with("docker") || name.strip_prefix("br-").is_some_and(is_id)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_bridges_of_docker_are_told_from_those_of_the_lan() {
+        let names = ["docker0", "br-02d71f030c50", "br0", "br-lan", "vmbr0"];
+        let expected = [true, true, false, false, false];
+        assert_eq!(names.map(is_bridge_of_docker), expected);
+    }
 
     #[test]
     fn the_address_on_incusos_is_that_of_the_wired_management_interface() {

@@ -254,6 +254,10 @@ impl Details<'_> {
             .flatten()
             .flatten()
             .filter_map(|one| one.get("HostPort"));
+        let mounts = raw.mounts.iter().flatten();
+        let mut mounts = Vec::from_iter(mounts.filter_map(|one| self.mount(one)));
+        // Docker lists them in another order each time.
+        mounts.sort_by(|one, other| one.target.cmp(&other.target));
         migrate::Container {
             id: raw.id.clone(),
             name: raw.name.trim_start_matches('/').to_owned(),
@@ -269,12 +273,7 @@ impl Details<'_> {
                 digests.unwrap_or_default(),
                 self.insecure_registries,
             ),
-            mounts: raw
-                .mounts
-                .iter()
-                .flatten()
-                .filter_map(|one| self.mount(one))
-                .collect(),
+            mounts,
             networks: networks.cloned().collect(),
             network_owner: config
                 .network_mode

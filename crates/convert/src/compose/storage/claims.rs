@@ -28,6 +28,8 @@ pub(super) fn settle(
     mount: &mut Mount,
     context: &mut Context<'_>,
 ) {
+    // A migration fills each volume before the first start. So a reader needs no copy of files that another app writes.
+    let is_filled = context.options.running().is_some();
     let (key, mut kind) = match (&mount.source, &*purpose) {
         (Source::Named(_), Purpose::Volume { key, name, .. }) if mount.volume.is_some() => {
             (key.clone(), MountKind::Data(name.clone()))
@@ -37,7 +39,7 @@ pub(super) fn settle(
             kind(source, purpose, mount, context),
         ),
         (Source::Path(source), Purpose::ConfigFolder(_))
-            if mount.is_read_only && !is_named_config(source, mount) =>
+            if mount.is_read_only && (is_filled || !is_named_config(source, mount)) =>
         {
             (
                 format!("{FOLDER}{}", place(source, context)),
@@ -46,13 +48,14 @@ pub(super) fn settle(
         }
         _ => return,
     };
-    let has_config = matches!(
-        purpose,
-        Purpose::Volume {
-            content: Content::Config(_),
-            ..
-        }
-    );
+    let has_config = !is_filled
+        && matches!(
+            purpose,
+            Purpose::Volume {
+                content: Content::Config(_),
+                ..
+            }
+        );
     let can_fill = !mount.is_read_only && !app.is_job() && mount.subpath.is_none();
     // Such an app joins no stack.
     if !app.is_job()

@@ -17,7 +17,7 @@ pub(super) fn keep(group: &mut Group<'_>, context: &mut Context<'_>) {
             keep_on_member(one, reason, context);
         }
     }
-    join_volumes(group, reason.is_some());
+    join_volumes(group, reason.is_some(), context.options.running().is_some());
 }
 
 /// Says which other project needs the group on the member.
@@ -97,16 +97,14 @@ fn keep_on_member(one: &mut Use<'_>, reason: &str, context: &mut Context<'_>) {
     }
 }
 
-/// Gives the volume that replaces a folder to the read-only mounts of that folder.
-fn join_volumes(group: &mut Group<'_>, needs_member: bool) {
+/// Gives the volume that replaces a folder to the read-only mounts of that folder. With `is_filled`, the volume has its
+/// files before the first start.
+fn join_volumes(group: &mut Group<'_>, needs_member: bool, is_filled: bool) {
     let mut volumes = HashMap::new();
     for one in &group.uses {
         // A reader keeps its copy of config files, because it may start before the app that writes them into the volume.
-        if let Purpose::Volume {
-            key,
-            name,
-            content: Content::Unknown | Content::LeftBehind,
-        } = &*one.purpose
+        if let Purpose::Volume { key, name, content } = &*one.purpose
+            && (is_filled || matches!(content, Content::Unknown | Content::LeftBehind))
             && one.mount.subpath.is_none()
         {
             volumes.insert(one.place.clone(), (key.clone(), name.clone()));

@@ -188,9 +188,42 @@ fn the_ports_and_the_mounts_tell_what_the_shell_had() {
     outcome
         .has(r#""a_web" { type = string default = "8081" }"#)
         .has(r#""a_dns" { type = string default = "53" }"#)
-        .has(r#"default = "/srv/tank""#)
+        .has(r#"source = "/srv/tank/media""#)
         .has("_host/far/home/app.conf");
     assert_eq!(batch.required, []);
+}
+
+#[test]
+fn a_reader_of_a_small_folder_keeps_seeing_what_another_app_writes() {
+    let writer = "writer: {image: x, volumes: ['../html:/out']}";
+    let reader = "reader: {image: x, volumes: ['../html:/www:ro']}";
+    let services = |lines: &str| format!("services: {{{lines}}}");
+    let (apart, together) = (
+        [writer, reader].map(services),
+        services(&format!("{writer}, {reader}")),
+    );
+    let files = [
+        ("html/index.html", "old"),
+        ("a/compose.yaml", &apart[0]),
+        ("b/compose.yaml", &apart[1]),
+        ("c/compose.yaml", &together),
+    ];
+    for projects in [
+        vec![
+            running("a", &[("writer", "")]),
+            running("b", &[("reader", "")]),
+        ],
+        vec![running("c", &[("writer", ""), ("reader", "")])],
+    ] {
+        let (outcome, batch) = Move::new(&files).convert(&projects);
+        outcome.lacks("no longer shares");
+        let volumes = batch.services.iter().flat_map(|one| &one.volumes);
+        let volumes = Vec::from_iter(volumes.map(|one| &one.name));
+        assert!(
+            matches!(volumes[..], [one, other] if one == other),
+            "{volumes:?}"
+        );
+    }
 }
 
 #[test]

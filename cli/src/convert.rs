@@ -170,7 +170,11 @@ impl Convert {
             .filter(|out| !self.offline && project::exists(out))
             && let Ok(trial) = convert(&options)
         {
-            options.destination = Arc::new(destination::read(project, trial.images)?);
+            options.destination = Arc::new(destination::read(
+                project,
+                trial.images,
+                " --offline skips that.",
+            )?);
         }
         Ok(options)
     }

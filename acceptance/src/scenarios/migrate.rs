@@ -143,6 +143,9 @@ fn on_one_server(context: &Context) -> Result<()> {
     server.expect_moved()?;
     server.sh(r#"grep 'postgres:17@sha256:' shop.tf
         [ "$(state broken-app-1)" = "running on-failure:7" ]; get $SERVER:8090"#)?;
+    server
+        .sh("! $CTL start broken-app")?
+        .says("has not moved from Docker")?;
     ensure!(server.site.app("broken-app").is_err(), "both sides run");
     let workload = server.site.app("shop-db")?.name;
     ensure!(workload.ends_with("-g0"), "the ports have cost a restart");
@@ -171,6 +174,7 @@ fn go_back_and_move_again(server: &Server) -> Result<()> {
         r#"rows $SERVER; get $SERVER:8080; [ "$(state shop-web-1)" = "running always:0" ]"#,
     )?;
     server.sh("! get $SERVER:8080/on-incus")?;
+    server.site.workspace.expect_empty_plan()?;
     ensure!(server.site.app("shop-db").is_err(), "both sides run");
 
     server.sh(&format!("rows $SERVER >confirmed; {MIGRATE} shop --yes"))?;

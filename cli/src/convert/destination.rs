@@ -25,15 +25,19 @@ const CLUSTER_TIMEOUT: Duration = Duration::from_secs(30);
 const IMAGES_TIMEOUT: Duration = Duration::from_secs(120);
 const PARALLEL_IMAGES: usize = 8;
 
-/// Says on stderr what it waits for, and what it could not read.
-pub(crate) fn read(project: &Path, images: BTreeSet<String>) -> io::Result<Destination> {
+/// Says on stderr what it waits for, followed by `hint`, and what it could not read.
+pub(crate) fn read(
+    project: &Path,
+    images: BTreeSet<String>,
+    hint: &str,
+) -> io::Result<Destination> {
     let mut destination = Destination::default();
     if images.is_empty() {
         return Ok(destination);
     }
     writeln!(
         io::stderr(),
-        "Reading the storage pool and the settings of the images. --offline skips that."
+        "Reading the storage pool and the settings of the images.{hint}"
     )?;
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()

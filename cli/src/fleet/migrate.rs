@@ -4,13 +4,14 @@ mod data;
 mod docker;
 mod files;
 mod host;
-mod journal;
+pub(super) mod journal;
 mod migration;
 mod plan;
 mod preview;
 mod report;
 mod switch;
 
+use std::collections::BTreeSet;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -18,11 +19,13 @@ use std::sync::Arc;
 
 use clap::Args;
 use convert::outline;
-use domain_automation::migrate::{Container, Group, Phase};
+use domain_automation::migrate::{Container, Group, Phase, Service, lost_names};
 use domain_automation::usage::size;
+use reconcile::app::power::first_stop;
 use reconcile::observe::facts;
 use reconcile::protection::moves::TIMEOUT;
 use reconcile::snapshot::{self, Snapshot};
+use reconcile::store;
 
 use super::tofu::{self, Tofu};
 use super::{Result, cluster_of, interruptible, text};
@@ -158,6 +161,9 @@ pub(super) async fn run(args: Migrate) -> Result<ExitCode> {
         if outcomes.iter().all(|one| one.group.phase() == Phase::Moved) {
             outcomes.extend(Box::pin(move_in(&migration, &args)).await?);
         }
+        if outcomes.is_empty() && !args.dry_run {
+            text::print(["No Compose project is left to move.".to_owned()])?;
+        }
         outcomes
     };
     Box::pin(report::print(&migration, &outcomes)).await
@@ -181,7 +187,7 @@ fn check_key(folder: &Path) -> Result<()> {
 
 async fn move_in(migration: &Migration<'_>, args: &Migrate) -> Result<Vec<Outcome>> {
     let (cluster, folder) = (migration.cluster, Path::new("."));
-    forget_deleted_projects(migration)?;
+    forget_deleted_projects(migration).await?;
     let (inventory, snapshot) = (
         migration.docker.read().await?,
         snapshot::read_basic(cluster).await?,
@@ -202,7 +208,6 @@ async fn move_in(migration: &Migration<'_>, args: &Migrate) -> Result<Vec<Outcom
     )?;
     text::print(preview::of_move(&plan, &inventory.containers))?;
     if plan.groups.is_empty() {
-        text::print(["No Compose project is left to move.".to_owned()])?;
         return Ok(Vec::new());
     }
     check_space(migration, &snapshot, &plan).await?;
@@ -214,13 +219,22 @@ async fn move_in(migration: &Migration<'_>, args: &Migrate) -> Result<Vec<Outcom
 
     let Plan {
         batch,
-        record,
+        mut record,
         groups,
         ..
     } = plan;
-    let groups = Vec::from_iter(groups.into_iter().map(|(group, _)| group));
-    migration.keep_stopped(&groups).await?;
+    let mut groups = Vec::from_iter(groups.into_iter().map(|(group, _)| group));
+    for group in groups
+        .iter_mut()
+        .filter(|one| one.was_started(&snapshot.fleet))
+    {
+        for (name, project) in &mut group.projects {
+            project.has_only_copies = false;
+            record.projects.insert(name.clone(), project.clone());
+        }
+    }
     migration.journal.update(|stored| *stored = record)?;
+    migration.keep_stopped(&groups).await?;
     if !batch.conversion.files.is_empty() {
         let (path, full) = (
             save::report_path(folder),
@@ -251,13 +265,13 @@ async fn move_in(migration: &Migration<'_>, args: &Migrate) -> Result<Vec<Outcom
             );
             return Err(format!(
                 "{conflicts}
-Docker still serves all projects. Run the command again when the secrets are right."
+No container was stopped. Run the command again when the secrets are right."
             )
             .into());
         }
     }
     let failure = migration.create(&groups).await.map_err(|error| {
-        format!("{error}\nDocker still serves all projects. Correct the cause, and run the command again.")
+        format!("{error}\nNo container was stopped. Correct the cause, and run the command again.")
     })?;
     if let Some(failure) = failure {
         writeln!(io::stderr(), "{}", report::plain_lines(&failure))?;
@@ -267,10 +281,15 @@ Docker still serves all projects. Run the command again when the secrets are rig
 }
 
 /// Lets a waiting project be converted again after the user has deleted its file, or a kill has kept it from being written.
-fn forget_deleted_projects(migration: &Migration<'_>) -> Result<()> {
+async fn forget_deleted_projects(migration: &Migration<'_>) -> Result<()> {
     for (name, project) in migration.journal.record().projects {
         if project.phase == Phase::Waiting && !Path::new(&project.file).exists() {
             journal::open_ports(&project)?;
+            let fleet = store::read_fleet(migration.cluster).await?;
+            let units = project.services.iter().map(Service::unit);
+            for unit in BTreeSet::from_iter(units.filter(|unit| unit.apps(&fleet).is_empty())) {
+                first_stop::end(migration.cluster, &fleet, &unit).await?;
+            }
             migration
                 .journal
                 .update(|record| drop(record.projects.remove(&name)))?;
@@ -317,7 +336,9 @@ async fn go_back(migration: &Migration<'_>, args: &Migrate) -> Result<Vec<Outcom
             format!("no project {name:?} has moved from this Docker, so none can return").into(),
         );
     }
-    groups.retain(|group| args.projects.iter().any(|name| has(group, name)));
+    let is_named = |group: &mut Group| args.projects.iter().any(|name| has(group, name));
+    let named = Vec::from_iter(groups.extract_if(.., is_named));
+    let (moved, groups) = (groups, named);
     for group in &groups {
         if !group.has_old_containers() {
             return Err(format!(
@@ -329,7 +350,10 @@ async fn go_back(migration: &Migration<'_>, args: &Migrate) -> Result<Vec<Outcom
         text::print(preview::of_return(group))?;
     }
     let mut outcomes = Vec::new();
-    if !args.dry_run {
+    if args.dry_run {
+        let returning = groups.iter().flat_map(|group| &group.containers);
+        text::print(lost_names(&moved, &Vec::from_iter(returning)))?;
+    } else {
         text::confirm("back", args.yes)?;
         for group in groups {
             outcomes.push(Switch::run(migration, group, Phase::Stopping).await);

@@ -142,6 +142,10 @@ async fn run(args: Power, action: Action, waits: bool) -> Result<String> {
                 .describe(),
         )
     }));
+    if action != Action::Stop && crate::project::exists(".".as_ref()) {
+        let record = super::migrate::journal::read()?;
+        refusals.extend(apps.iter().find_map(|app| record.check_start(app).err()));
+    }
     refusals.dedup();
     if !refusals.is_empty() {
         return Err(format!("{}. Nothing was changed", refusals.join("; ")).into());

@@ -134,7 +134,9 @@ impl Copier<'_> {
     /// Returns the volume of `copy`. Fails while an app may write to it.
     async fn volume(&self, Copy { volume, unit, .. }: &Copy) -> Result<(Snapshot, StoredVolume)> {
         let snapshot = snapshot::read_basic(self.cluster).await?;
-        snapshot.fleet.check_first_stop(unit)?;
+        if self.group.was_started(&snapshot.fleet) {
+            return Err("somebody has started a new app before its data was complete".into());
+        }
         let snapshot = Box::pin(snapshot.with_volumes_of(self.cluster, unit)).await?;
         let found = snapshot
             .stored_volumes

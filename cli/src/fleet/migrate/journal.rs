@@ -30,23 +30,8 @@ impl Journal {
         if let Err(TryLockError::WouldBlock) = lock.try_lock() {
             return Err("another `homelabctl migrate` runs in this folder. Wait for it".into());
         }
-        let unreadable = |reason: String| {
-            format!(
-                "{FILE} can't be read: {reason}. It says which projects have moved, so bring it back from git"
-            )
-        };
-        let record = match project::read_text(Path::new(FILE)) {
-            Err(error) if error.kind() == ErrorKind::NotFound => Record::default(),
-            Err(error) => return Err(unreadable(error.to_string()).into()),
-            Ok(text) => {
-                serde_json::from_str(&text).map_err(|error| unreadable(error.to_string()))?
-            }
-        };
-        if record.format > FORMAT {
-            return Err(format!("a newer homelabctl has written {FILE}. Use that one").into());
-        }
         Ok(Self {
-            record: RefCell::new(record),
+            record: RefCell::new(read()?),
             _lock: lock,
         })
     }
@@ -65,6 +50,24 @@ impl Journal {
         }
         Ok(())
     }
+}
+
+/// Returns the record of the working folder, which is empty before the first migration.
+pub(in crate::fleet) fn read() -> Result<Record> {
+    let unreadable = |reason: String| {
+        format!(
+            "{FILE} can't be read: {reason}. It says which projects have moved, so bring it back from git"
+        )
+    };
+    let record = match project::read_text(Path::new(FILE)) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Record::default(),
+        Err(error) => return Err(unreadable(error.to_string()).into()),
+        Ok(text) => serde_json::from_str(&text).map_err(|error| unreadable(error.to_string()))?,
+    };
+    if record.format > FORMAT {
+        return Err(format!("a newer homelabctl has written {FILE}. Use that one").into());
+    }
+    Ok(record)
 }
 
 /// Makes the next apply give the apps of `project` no published ports.

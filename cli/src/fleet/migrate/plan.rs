@@ -109,7 +109,7 @@ impl Planner<'_> {
                 });
             }
             let images = batch.conversion.images;
-            let read = spawn_blocking(|| destination::read(Path::new("."), images));
+            let read = spawn_blocking(|| destination::read(Path::new("."), images, ""));
             destination = Some(Arc::new(read.await??));
         }
     }

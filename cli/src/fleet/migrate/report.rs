@@ -25,7 +25,7 @@ pub(super) async fn print(migration: &Migration<'_>, outcomes: &[Outcome]) -> Re
         if let Err(error) = migration.check_old_are_stopped(group).await {
             let name = title(group);
             problems.push(format!(
-                "{name} runs on Incus, but {error}. Stop them with `docker stop`."
+                "{name}: the new apps run, but {error}. Stop them with `docker stop`."
             ));
         }
     }
@@ -44,16 +44,18 @@ pub(super) async fn print(migration: &Migration<'_>, outcomes: &[Outcome]) -> Re
         lines.extend(
             errors
                 .is_empty()
-                .then(|| format!("{} runs under Docker again.", title(group))),
+                .then(|| format!("Back with Docker: {}.", title(group))),
         );
     }
     let staying = returned.flat_map(|one| &one.group.containers);
     lines.extend(lost_names(&moved, &Vec::from_iter(staying)));
+    // The outputs and the proxy get the addresses of the apps, and the apps that have stopped lose their ports.
+    if outcomes.iter().any(|one| one.errors.is_empty())
+        && let Err(error) = apply_the_rest(migration).await
+    {
+        lines.push(format!("The last apply was left out: {error}"));
+    }
     if !names.is_empty() {
-        // The outputs and the proxy get the addresses of the apps that have started.
-        if let Err(error) = apply_the_rest(migration).await {
-            lines.push(format!("The last apply was left out: {error}"));
-        }
         lines.push(format!(
             "Moved to Incus: {}. `homelabctl ps` shows the addresses. Commit this folder.",
             names.join(", ")
@@ -80,7 +82,7 @@ fn advice(group: &Group) -> String {
     let (name, file) = (&group.projects[0].0, &group.projects[0].1.file);
     match group.phase() {
         Phase::Waiting => format!(
-            "It runs under Docker, and its new volumes stay. Correct the cause, for example in {file}, and run the command again."
+            "It runs under Docker, and its new volumes stay. To try again, run the same command. {file} has its settings."
         ),
         Phase::Opening | Phase::Moved => format!(
             "Its new apps run, but may lack their ports. Correct the cause, and run the command again. Or run `homelabctl migrate --back {name}`."

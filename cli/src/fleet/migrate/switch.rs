@@ -7,7 +7,7 @@ use domain_workloads::power::Action;
 use domain_workloads::power::sequence::Sequence;
 use reconcile::app::power::together;
 use reconcile::protection::moves::TIMEOUT;
-use reconcile::{clock, snapshot};
+use reconcile::{clock, snapshot, store};
 
 use super::preview::title;
 use super::{Migration, journal};
@@ -55,8 +55,10 @@ impl<'a> Switch<'a> {
                 Ok(()) => phase.is_unfinished().then(|| phase.next()),
                 Err(error) => {
                     errors.push(crate::describe(&*error));
+                    let fleet = store::read_fleet(migration.cluster).await;
+                    let was_started = fleet.is_ok_and(|fleet| switch.group.was_started(&fleet));
                     phase
-                        .after_failure()
+                        .after_failure(was_started)
                         .filter(|_| switch.group.phase() == phase)
                 }
             };
@@ -66,7 +68,7 @@ impl<'a> Switch<'a> {
         }
         if switch.group.phase() == Phase::Moved {
             switch.say(&format!(
-                "runs on Incus. The switch took {}",
+                "now on Incus. The switch took {}",
                 progress::time(started_at.elapsed())
             ));
         }

@@ -195,13 +195,16 @@ fn of_user(source: &Text, mount: &Mount, context: &Context<'_>) -> Purpose {
             Purpose::File(source.clone())
         };
     }
+    let flag = flags::stays_on_member(source, context);
     let content = match Content::of(source, local.as_deref(), mount, files) {
-        Content::Config(files) if mount.is_read_only || is_only_for_config(target, &files) => {
+        Content::Config(files)
+            if flag.is_none() && (mount.is_read_only || is_only_for_config(target, &files)) =>
+        {
             return Purpose::ConfigFolder(files);
         }
         content => content,
     };
-    let stays = flags::stays_on_member(source, context).unwrap_or_else(|| {
+    let stays = flag.unwrap_or_else(|| {
         is_absolute(source) && (is_media(source, mount, context) || mount.is_read_only)
     });
     if let Some(source) = on_member(source, context).filter(|_| stays) {

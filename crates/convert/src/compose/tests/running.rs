@@ -223,6 +223,10 @@ fn a_reader_of_a_small_folder_keeps_seeing_what_another_app_writes() {
             matches!(volumes[..], [one, other] if one == other),
             "{volumes:?}"
         );
+        let mut in_place = Move::new(&files);
+        in_place.options.mounts.push("/far/html".to_owned());
+        let services = in_place.convert(&projects).1.services;
+        assert!(services.iter().all(|one| one.member_paths.len() == 1));
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use domain_fleet::store::Fleet;
 use domain_fleet::unit::Unit;
 use domain_spec::app::mount::is_within;
 
@@ -88,6 +89,12 @@ impl Group {
             Phase::Switching if !self.has_old_containers() => Phase::Returning,
             phase => phase,
         }
+    }
+
+    /// Whether somebody has started a new app since the command has last kept them stopped.
+    pub fn was_started(&self, fleet: &Fleet) -> bool {
+        let mut units = self.units().into_iter();
+        units.any(|unit| !fleet.first_stops.contains_key(&unit))
     }
 
     pub fn services(&self) -> impl Iterator<Item = &Service> {

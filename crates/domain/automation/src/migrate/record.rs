@@ -111,12 +111,13 @@ impl Phase {
         }
     }
 
-    /// Returns the phase that follows a failure. `None` if the project must stay in this one.
-    pub fn after_failure(self) -> Option<Self> {
+    /// Returns the phase that follows a failure. `None` if the project must stay in this one. `was_started` says that
+    /// Incus has reported a start of the new apps.
+    pub fn after_failure(self, was_started: bool) -> Option<Self> {
         match self {
             // The new apps have not started, so this return needs no answer from Incus.
-            Self::Switching => Some(Self::Returning),
-            Self::Starting => Some(Self::Stopping),
+            Self::Switching if !was_started => Some(Self::Returning),
+            Self::Switching | Self::Starting => Some(Self::Stopping),
             // After the opening, a return would lose writes. Before the new apps have stopped, both sides would run.
             _ => None,
         }
@@ -138,12 +139,25 @@ impl Record {
         let projects = self.projects.iter_mut();
         for (_, project) in projects.filter(|(name, _)| names.contains(name)) {
             project.phase = phase;
-            project.has_only_copies &= phase != Phase::Starting;
+            project.has_only_copies &= !matches!(phase, Phase::Starting | Phase::Stopping);
             if phase == Phase::Waiting {
                 project.old_containers.clear();
                 (project.stopped_at, project.last_starts) = (None, None);
             }
         }
+    }
+
+    /// Refuses a person's start of `app` while Docker has its data.
+    pub fn check_start(&self, app: &str) -> Result<(), String> {
+        let mut projects = self.projects.iter();
+        let found = projects.find(|(_, project)| {
+            !project.phase.has_opened() && project.services.iter().any(|one| one.name == app)
+        });
+        found.map_or(Ok(()), |(name, _)| {
+            Err(format!(
+                "app {app} doesn't have all of its data, because the project {name} has not moved from Docker. Run `homelabctl migrate`. If Docker's data is gone or outdated, remove the project from migrate.json"
+            ))
+        })
     }
 
     /// Notes the containers that the projects `names` stop. An earlier note of a container stays, because the command

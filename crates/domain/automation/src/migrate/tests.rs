@@ -230,13 +230,29 @@ fn docker_starts_again_only_while_no_client_has_written_and_no_new_app_runs() {
     let mut returns = Vec::new();
     while phase != Phase::Moved {
         phase = phase.next();
-        returns.push(phase.after_failure());
+        returns.push(phase.after_failure(false));
     }
     assert_eq!(
         returns,
         [Some(Phase::Returning), Some(Phase::Stopping), None, None]
     );
-    assert_eq!(Phase::Stopping.after_failure(), None);
+    assert_eq!(Phase::Stopping.after_failure(false), None);
+    assert_eq!(Phase::Switching.after_failure(true), Some(Phase::Stopping));
+}
+
+#[test]
+fn nobody_starts_an_app_whose_data_is_with_docker() {
+    let mut host = Host::default();
+    host.convert("a-db", &["/data"]);
+    for (phase, is_ok) in [
+        (Phase::Waiting, false),
+        (Phase::Switching, false),
+        (Phase::Moved, true),
+    ] {
+        host.project("a").phase = phase;
+        assert_eq!(host.record.check_start("a-db").is_ok(), is_ok, "{phase:?}");
+        assert_eq!(host.record.check_start("other"), Ok(()));
+    }
 }
 
 #[test]

@@ -17,7 +17,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "members",
         needs: &[],
         seconds: 70,
-        tier: Tier::Test,
+        tier: Tier::Scenarios,
         run: dead_member,
     },
     Scenario {

@@ -18,9 +18,18 @@ const GROUP: &str = "migrate";
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
+        name: "a_project_moves_in_beside_the_firewall_of_docker",
+        proves: "`init` and `migrate` move a database and a web server from the real Docker, whose firewall drops \
+                 forwarded packets. No confirmed write is lost, files keep their properties, and the ports answer.",
+        group: GROUP,
+        needs: &[Need::Images],
+        seconds: 60,
+        tier: Tier::Test,
+        run: one_project,
+    },
+    Scenario {
         name: "a_server_moves_in_from_its_running_docker",
-        proves: "`init` and `migrate` move a database and a web server from the real Docker. No confirmed write is lost, \
-                 and files keep their properties. A project that can't start runs under Docker again. After a boot \
+        proves: "A project that can't start runs under Docker again, and another one moves. After a boot \
                  only the new apps run. `--back` returns a project, and a second move keeps the newer data as a rescue.",
         group: GROUP,
         needs: &[Need::Images],
@@ -52,7 +61,7 @@ impl Server {
     fn up(context: &Context, name: &'static str, members: usize, up: &str) -> Result<Self> {
         let mut site = Site::on(context, name, Lab::up_with(name, members, Incus::V7)?)?;
         site.workspace = site.workspace.with_mirror(&context.programs)?;
-        let docker = site.lab.docker()?;
+        let docker = site.lab.docker_before_incus()?;
         let text = |path: &Path| path.display().to_string();
         for (name, value) in docker.environment().into_iter().chain([
             (
@@ -118,6 +127,20 @@ impl Server {
 
 const SAVE_PROPERTIES: &str = r#"docker exec shop-web-1 sh -ec "$PROPERTIES" >properties"#;
 
+fn one_project(context: &Context) -> Result<()> {
+    let server = Server::up(context, "migrate-one", 1, "up shop")?;
+    server.sh(SAVE_PROPERTIES)?;
+    server.while_writing(|| {
+        let run = server.sh(&format!("{MIGRATE} --yes"))?;
+        let mut lines = run.output.lines();
+        let time = lines.find(|line| line.contains("The switch took"));
+        server.site.note(time.unwrap_or_default());
+        Ok(())
+    })?;
+    server.expect_moved()?;
+    server.site.workspace.expect_empty_plan().map(drop)
+}
+
 fn on_one_server(context: &Context) -> Result<()> {
     let mut server = Server::up(context, "migrate", 1, "up shop broken tool")?;
     server.sh(SAVE_PROPERTIES)?;
@@ -133,9 +156,6 @@ fn on_one_server(context: &Context) -> Result<()> {
 
     server.while_writing(|| {
         let run = server.start(&format!("{MIGRATE} --yes"))?.wait()?;
-        let mut lines = run.output.lines();
-        let time = lines.find(|line| line.contains("The switch took"));
-        server.site.note(time.unwrap_or_default());
         run.failed()?
             .says_all(&["Moved to Incus: shop.", "It runs under Docker"])
             .map(drop)

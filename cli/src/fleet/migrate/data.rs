@@ -1,6 +1,7 @@
 //! Measures Docker's data, and copies it into the volumes of stopped apps.
 
 use std::collections::{BTreeSet, HashMap};
+use std::time::Duration;
 
 use domain_automation::migrate::{Copy, Group};
 use domain_automation::usage::size;
@@ -11,10 +12,14 @@ use reconcile::cluster::Cluster;
 use reconcile::protection::moves::TIMEOUT;
 use reconcile::protection::{files, import};
 use reconcile::snapshot::{self, Snapshot};
+use tokio::time::sleep;
 
 use super::host::Host;
 use crate::fleet::cp::{Inode, Pass, Remote, Transfer, create_subfolder, has_files};
 use crate::fleet::{Result, interruptible, text};
+
+/// Incus ends an unused SFTP server within this time.
+const SFTP_IDLE_TIME: Duration = Duration::from_secs(22);
 
 /// Returns the bytes that the copies of `group` need.
 pub(super) async fn bytes(host: &Host, group: &Group) -> Result<u64> {
@@ -73,7 +78,7 @@ impl Copier<'_> {
     /// Turns each volume that has files into a rescue volume, and checks that the pool has room for the copies.
     pub(super) async fn prepare(&self) -> Result<()> {
         let (cluster, mut seen) = (self.cluster, BTreeSet::new());
-        let copies = self.group.copies().into_iter();
+        let (copies, mut replaced) = (self.group.copies().into_iter(), Vec::new());
         for copy in copies.filter(|copy| seen.insert(copy.volume.clone())) {
             let (_, volume) = self.volume(&copy).await?;
             if has_files(&self.connect(&volume).await?, "/").await? {
@@ -90,7 +95,11 @@ impl Copier<'_> {
                     &|_| {},
                 );
                 Box::pin(switch).await?;
+                replaced.push(copy);
             }
+        }
+        for copy in &replaced {
+            self.wait_until_empty(copy).await?;
         }
         let Some(first) = self.group.copies().into_iter().next() else {
             return Ok(());
@@ -106,6 +115,23 @@ impl Copier<'_> {
             .into()),
             _ => Ok(()),
         }
+    }
+
+    /// The SFTP server of a volume outlasts its last connection. Until it has ended, the name of a replaced volume still
+    /// leads to the old files, and a copy would overwrite those.
+    async fn wait_until_empty(&self, copy: &Copy) -> Result<()> {
+        let (_, volume) = self.volume(copy).await?;
+        for _ in 0..4 {
+            if !has_files(&self.connect(&volume).await?, "/").await? {
+                return Ok(());
+            }
+            sleep(SFTP_IDLE_TIME).await;
+        }
+        let name = volume.name;
+        Err(format!(
+            "Incus still serves the old files of volume {name}. End each program that reads it"
+        )
+        .into())
     }
 
     /// Copies while the old containers run.

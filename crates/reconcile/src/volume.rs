@@ -36,7 +36,7 @@ pub(crate) const LOST_AND_FOUND: &str = "lost+found";
 const FIRST_HOST_ID: u32 = 100_000;
 
 /// Incus ends the SFTP server of a volume at most this long after its last use.
-const SFTP_IDLE_TIMEOUT: Duration = Duration::from_secs(21);
+pub const SFTP_IDLE_TIMEOUT: Duration = Duration::from_secs(21);
 
 type Keys = BTreeMap<String, String>;
 

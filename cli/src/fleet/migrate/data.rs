@@ -1,9 +1,8 @@
 //! Measures Docker's data, and copies it into the volumes of stopped apps.
 
 use std::collections::{BTreeSet, HashMap};
-use std::time::Duration;
 
-use domain_automation::migrate::{Copy, Group};
+use domain_automation::migrate::{FolderCopy, Group};
 use domain_automation::usage::size;
 use domain_fleet::volume_copy::StoredVolume;
 use incus::storage::copy::pool_space;
@@ -18,13 +17,10 @@ use super::host::Host;
 use crate::fleet::cp::{Inode, Pass, Remote, Transfer, create_subfolder, has_files};
 use crate::fleet::{Result, interruptible, text};
 
-/// Incus ends an unused SFTP server within this time.
-const SFTP_IDLE_TIME: Duration = Duration::from_secs(22);
-
 /// Returns the bytes that the copies of `group` need.
 pub(super) async fn bytes(host: &Host, group: &Group) -> Result<u64> {
     let mut total = 0;
-    for Copy { source, .. } in group.copies() {
+    for FolderCopy { source, .. } in group.copies() {
         // A file that vanishes makes `du` fail, although it prints the sum.
         let script = "du -sk -- \"$0\" 2>/dev/null | cut -f1";
         let kibibytes = host.run(&["sh", "-c", script, &source]).await?;
@@ -43,7 +39,7 @@ pub(super) async fn extended_attribute(
     let script = "tar --version | grep -q GNU || { echo 'it needs GNU tar' >&2; exit 1; }; \
         tar --xattrs --xattrs-include='*' -cvvvf /dev/null -C \"$0\" . 2>/dev/null | \
         sed -n '/ security.selinux$/d; /^  x: /{s/^  x: [0-9]* //p;q;}'";
-    for Copy { source, .. } in group.copies() {
+    for FolderCopy { source, .. } in group.copies() {
         let name = host.run(&["sh", "-c", script, &source]).await?;
         if !name.trim().is_empty() {
             return Ok(Some((source, name.trim().to_owned())));
@@ -119,13 +115,13 @@ impl Copier<'_> {
 
     /// The SFTP server of a volume outlasts its last connection. Until it has ended, the name of a replaced volume still
     /// leads to the old files, and a copy would overwrite those.
-    async fn wait_until_empty(&self, copy: &Copy) -> Result<()> {
+    async fn wait_until_empty(&self, copy: &FolderCopy) -> Result<()> {
         let (_, volume) = self.volume(copy).await?;
         for _ in 0..4 {
             if !has_files(&self.connect(&volume).await?, "/").await? {
                 return Ok(());
             }
-            sleep(SFTP_IDLE_TIME).await;
+            sleep(files::SFTP_IDLE_TIMEOUT).await;
         }
         let name = volume.name;
         Err(format!(
@@ -158,10 +154,15 @@ impl Copier<'_> {
     }
 
     /// Returns the volume of `copy`. Fails while an app may write to it.
-    async fn volume(&self, Copy { volume, unit, .. }: &Copy) -> Result<(Snapshot, StoredVolume)> {
+    async fn volume(
+        &self,
+        FolderCopy { volume, unit, .. }: &FolderCopy,
+    ) -> Result<(Snapshot, StoredVolume)> {
         let snapshot = snapshot::read_basic(self.cluster).await?;
         if self.group.was_started(&snapshot.fleet) {
-            return Err("somebody has started a new app before its data was complete".into());
+            return Err(
+                "`homelabctl start` has started a new app before its data was complete".into(),
+            );
         }
         let snapshot = Box::pin(snapshot.with_volumes_of(self.cluster, unit)).await?;
         let found = snapshot

@@ -8,6 +8,6 @@ mod record;
 mod tests;
 
 pub use container::{Container, Mount, MountKind, OldContainer, ServiceName, pinned_image, stages};
-pub use group::{Copy, Group, lost_names, waves};
+pub use group::{FolderCopy, Group, lost_names, waves};
 pub use obstacles::Surroundings;
 pub use record::{FORMAT, Phase, Project, Record, Service, Volume};

@@ -21,6 +21,7 @@ use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::error::Error;
+pub use crate::volume::SFTP_IDLE_TIMEOUT;
 use crate::volume::{copies, root_disk, sftp_location};
 
 /// Runs `read` with a restic container that can open the unit's repository.

@@ -20,7 +20,7 @@ pub(in crate::compose) const PREFIX: &str = "shared_";
 /// The source of [`HOST_VALUES`].
 const HOST: &str = "host";
 
-/// The names of values that describe the host, whichever file has them.
+/// The names of values that describe the host. They mean the same in each file.
 const HOST_VALUES: [&str; 15] = [
     "base_domain",
     "domain",

@@ -20,7 +20,7 @@ pub struct Group {
 
 /// A folder of the Docker host that goes into a volume.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Copy {
+pub struct FolderCopy {
     pub volume: String,
     /// The folder in the volume. It begins with a slash.
     pub path: String,
@@ -91,7 +91,7 @@ impl Group {
         }
     }
 
-    /// Whether somebody has started a new app since the command has last kept them stopped.
+    /// Whether a new app may have run since the last `stop --new`. Each start deletes that record.
     pub fn was_started(&self, fleet: &Fleet) -> bool {
         let mut units = self.units().into_iter();
         units.any(|unit| !fleet.first_stops.contains_key(&unit))
@@ -117,7 +117,7 @@ impl Group {
     }
 
     /// Returns the copies, without those that are part of another one.
-    pub fn copies(&self) -> Vec<Copy> {
+    pub fn copies(&self) -> Vec<FolderCopy> {
         let all = self.pairs().flat_map(|(service, container)| {
             service.volumes.iter().filter_map(move |volume| {
                 let mut mounts = container.mounts.iter();
@@ -125,7 +125,7 @@ impl Group {
                 // Docker names the whole volume as the source, also if the container mounts only a folder of it.
                 let subpath = volume.subpath.as_deref();
                 let subpath = subpath.filter(|_| mount.kind == MountKind::Bind);
-                Some(Copy {
+                Some(FolderCopy {
                     volume: volume.name.clone(),
                     path: format!("/{}", subpath.unwrap_or_default()),
                     source: mount.source.clone(),
@@ -133,10 +133,11 @@ impl Group {
                 })
             })
         });
-        let mut copies = Vec::<Copy>::new();
+        let mut copies = Vec::<FolderCopy>::new();
         for copy in BTreeSet::from_iter(all) {
-            let has_it =
-                |outer: &Copy| outer.volume == copy.volume && is_within(&copy.path, &outer.path);
+            let has_it = |outer: &FolderCopy| {
+                outer.volume == copy.volume && is_within(&copy.path, &outer.path)
+            };
             if !copies.iter().any(has_it) {
                 copies.push(copy);
             }
@@ -162,7 +163,7 @@ impl Group {
             return Some("a network namespace".to_owned());
         }
         // A mount of a parent folder doesn't count. Editors and dashboards have those.
-        let is_mounted = |copy: &Copy| {
+        let is_mounted = |copy: &FolderCopy| {
             let mut mounts = other.mounts.iter();
             mounts.any(|mount| is_within(&mount.source, &copy.source))
         };

@@ -144,7 +144,33 @@ fn classify(event: &Event, settings: &Settings) -> Option<AgentEvent> {
         ("network", action) if action.starts_with("forward-") => AgentEvent::Forward { member },
         ("network", "created" | "updated" | "renamed" | "deleted") => AgentEvent::NetworkChanged,
         ("cluster", "enabled") => AgentEvent::Gap,
+        // The services of a single server listen on its `core.https_address`, which the agent has cached.
+        ("config", "updated") if member == "none" => AgentEvent::Gap,
         ("cluster", action) if action.starts_with("member-") => AgentEvent::Role,
         _ => return None,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use incus::event::Lifecycle;
+
+    use super::*;
+
+    #[test]
+    fn the_agent_reads_a_single_server_again_after_a_change_of_its_settings() {
+        for (location, is_gap) in [("none", true), ("m1", false)] {
+            let event = Event {
+                timestamp: String::new(),
+                project: "default".to_owned(),
+                location: location.to_owned(),
+                payload: EventPayload::Lifecycle(Lifecycle {
+                    action: "config-updated".to_owned(),
+                    ..Lifecycle::default()
+                }),
+            };
+            let found = classify(&event, &Settings::default());
+            assert_eq!(matches!(found, Some(AgentEvent::Gap)), is_gap);
+        }
+    }
 }

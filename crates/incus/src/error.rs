@@ -107,6 +107,11 @@ impl Error {
             if message.contains(r#"busy running a "migrate" operation"#) || message.contains("already being migrated"))
     }
 
+    /// Whether Incus has undone a snapshot of an instance, because it was taking or deleting another one of it.
+    pub fn has_overlapping_snapshot(&self) -> bool {
+        matches!(self, Self::Refused { message, .. } | Self::OperationFailed { message, .. } if message.contains("snapshot record count doesn't match"))
+    }
+
     /// Whether Incus has refused to delete an instance because it runs.
     pub fn is_instance_running(&self) -> bool {
         matches!(self, Self::Refused { message, .. } if message.contains("Instance is running"))

@@ -1,13 +1,20 @@
 //! Takes, lists and deletes the snapshots of a custom volume or of a kept root disk.
 
+use std::time::Duration;
+
 use domain_fleet::root_disk::carrier::is_root_disk;
-use incus::instance;
+use incus::operation::Operation;
 use incus::storage::copy;
+use incus::{Request, instance};
+use tokio::time::sleep;
 
 use crate::cluster::Cluster;
 use crate::context::fence::Fence;
 use crate::error::{Error, ignore_not_found};
 use crate::volume::{Location, root_disk};
+
+const ATTEMPTS: u32 = 5;
+const PAUSE: Duration = Duration::from_secs(1);
 
 /// Returns the instance that has the volume as its root disk. `None` for a custom volume, and for a missing root disk:
 /// the caller then sends the request for a custom volume, and gets the usual 404.
@@ -30,6 +37,17 @@ pub(crate) async fn take_snapshot(
         Some(instance) => instance::snapshot::create(project, &instance, name),
         None => at.aim(copy::snapshot(project, at.pool, at.name, name)),
     };
+    finish(fence, request).await
+}
+
+/// Repeats a request that has overlapped with another snapshot of the same instance. The app may be frozen meanwhile.
+async fn finish(fence: &Fence<'_>, request: Request<Operation>) -> Result<(), Error> {
+    for _ in 1..ATTEMPTS {
+        match fence.finish(request.clone()).await {
+            Err(Error::Incus(error)) if error.has_overlapping_snapshot() => sleep(PAUSE).await,
+            ended => return ended.map(drop),
+        }
+    }
     fence.finish(request).await.map(drop)
 }
 
@@ -53,5 +71,5 @@ pub(crate) async fn delete_snapshot(
         Some(instance) => instance::snapshot::delete(project, &instance, name),
         None => at.aim(copy::delete_snapshot(project, at.pool, at.name, name)),
     };
-    ignore_not_found(fence.finish(request).await)
+    ignore_not_found(finish(fence, request).await)
 }

@@ -191,3 +191,17 @@ async fn a_stopped_machine_becomes_kept_at_once() {
         [(vec![1], "m1".to_owned())]
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_snapshot_before_a_change_outlasts_another_snapshot_of_the_machine() {
+    let site = with_machine(&machine()).await;
+    let overlap =
+        "Instance snapshot record count doesn't match instance snapshot volume record count";
+    let mut fate = Some(Fate::Refused(overlap));
+    site.disturb(move |_, line| {
+        fate.take_if(|_| line.starts_with("POST /1.0/instances/db-g0/snapshots"))
+            .unwrap_or(Fate::Answered)
+    });
+    site.apply(&with_memory(machine())).await.expect("a change");
+    assert_eq!(site.points(&db(), PointKind::Upgrade).await.len(), 1);
+}

@@ -21,10 +21,11 @@ const DOMAIN: [(&str, &[&str]); 7] = [
 
 /// The folder of each other crate, and the crates of this workspace that its product code may import. `domain` stands
 /// for all deciding crates.
-const CRATES: [(&str, &[&str]); 16] = [
+const CRATES: [(&str, &[&str]); 17] = [
     ("crates/convert", &["domain"]),
     ("crates/incus", &[]),
     ("crates/judge", &[]),
+    ("crates/launcher", &[]),
     ("crates/media", &[]),
     ("crates/secrets", &[]),
     ("crates/tfplugin", &[]),

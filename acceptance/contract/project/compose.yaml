@@ -24,6 +24,9 @@ services:
       - |
         umask 027
         exec /probe "it's" '"quoted"'
+  terminal:
+    tty: true
+    stdin_open: true
   new-folder:
     working_dir: /not/in/the/image
   environment:
@@ -36,8 +39,6 @@ services:
     healthcheck: { test: [CMD, /probe, check, two words], interval: 5s }
   user-and-group:
     user: app:extra
-    # Docker sets this by default, and Podman doesn't.
-    sysctls: { net.ipv4.ip_unprivileged_port_start: 0 }
     environment: { ASK: httpd -p 80 && echo listens }
   unknown-user:
     user: "4242"
@@ -48,6 +49,10 @@ services:
   nobody:
     user: nobody
     group_add: ["2000"]
+  groups-without-capabilities:
+    user: "1002"
+    group_add: [nogroup]
+    cap_drop: [ALL]
   file-capability:
     user: app
     environment: { ASK: "/opt/grep -q 'CapPrm.*1$$' /proc/self/status && echo kept || echo lost" }

@@ -28,6 +28,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: oci::settings,
     },
     Scenario {
+        name: "an_entrypoint_gets_the_signals_input_and_groups_of_docker",
+        proves: "An endless pipe into `head` ends, the input is empty, and the process and its check run as a user with \
+                 further groups. A misspelled program fails at once, and is named.",
+        group: "containers",
+        needs: &[Need::Registry],
+        seconds: 20,
+        tier: Tier::Test,
+        run: process::launcher,
+    },
+    Scenario {
         name: "a_site_shuts_down_cleanly_and_returns",
         proves: "`homelabctl shutdown` lets each app save its data, can be cancelled, and powers members like IncusOS off. \
                  After the boot the apps return by themselves, with and without a standby.",

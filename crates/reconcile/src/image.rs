@@ -5,6 +5,7 @@ mod builds;
 mod config;
 pub mod disk;
 mod keep;
+pub(crate) mod launcher;
 mod locks;
 mod login;
 mod mark;

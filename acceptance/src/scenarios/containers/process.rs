@@ -62,6 +62,30 @@ resource "homelab_job" "{name}" {{
     )
 }
 
+pub(super) fn launcher(context: &Context) -> Result<()> {
+    let (_registry, site) = site(context, "launcher", 1, Incus::V7)?;
+    // The first line is how many images make a password. `cat` waits for ever at a terminal.
+    let script = "while :; do echo secret; done | head -n 1 >/data/seen; cat
+echo $$ $(id -G) $(printenv TERM || echo none) $(ls /.dockerenv) >>/data/seen; exec sleep 9999";
+    let workload = r#"user = "1000:1001", groups = ["44"], stop_grace_period = "1s""#;
+    let health = r#"health = { min_healthy_time = "1s", healthy_deadline = "60s",
+        check = { exec = { command = ["sh", "-c", "grep -q docker /data/seen && id -u >/data/check"] } } }"#;
+    let web = app("web", script, workload, health);
+    site.deploy(&web)?;
+    let expected = "secret\n1 1001 44 none /.dockerenv\n1000";
+    expect_output(
+        &site.observer,
+        "web-g0",
+        "cat /data/seen /data/check",
+        expected,
+    )?;
+
+    let misspelled = job("typo", "", "", "").replace("/bin/sh", "ngnix");
+    site.declare(&(web + &misspelled))?
+        .apply_fails_with("The program \"ngnix\" can't be executed")?;
+    Ok(())
+}
+
 pub(super) fn exits(context: &Context) -> Result<()> {
     let (_registry, site) = site(context, "exits", 1, Incus::V7)?;
     // `sleep` becomes process 1, and reaps no orphans. The first check of its run hangs.

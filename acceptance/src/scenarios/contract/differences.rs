@@ -14,13 +14,13 @@ const ABSENT: &str = "nothing";
 /// A row of the table, with the code spans of its last two cells.
 struct Row<'a> {
     warnings: Vec<&'a str>,
-    /// Each has the form `SERVICE: FACT: PODMAN → OURS`, where the service `*` stands for any.
+    /// Each has the form `SERVICE: FACT: DOCKER → OURS`, where the service `*` stands for any.
     differences: Vec<&'a str>,
 }
 
 /// Fails for a difference without a row, for a row without a difference, and for a warning that `printed` lacks.
-pub(super) fn check(guide: &str, podman: &Facts, ours: &Facts, printed: &str) -> Result<()> {
-    let mut found = differences(podman, ours);
+pub(super) fn check(guide: &str, docker: &Facts, ours: &Facts, printed: &str) -> Result<()> {
+    let mut found = differences(docker, ours);
     let printed = Vec::from_iter(printed.split_whitespace())
         .join(" ")
         .replace('`', "");
@@ -58,16 +58,16 @@ pub(super) fn check(guide: &str, podman: &Facts, ours: &Facts, printed: &str) ->
         "the reports disagree with {GUIDE}:\n{}",
         problems.join("\n")
     );
-    eprintln!("Compared {} facts with Podman.", podman.len());
+    eprintln!("Compared {} facts with Docker.", docker.len());
     Ok(())
 }
 
-/// Returns each `FACT: PODMAN → OURS` with the services that have it.
-fn differences<'a>(podman: &'a Facts, ours: &'a Facts) -> BTreeMap<String, BTreeSet<&'a str>> {
+/// Returns each `FACT: DOCKER → OURS` with the services that have it.
+fn differences<'a>(docker: &'a Facts, ours: &'a Facts) -> BTreeMap<String, BTreeSet<&'a str>> {
     let mut found = BTreeMap::<_, BTreeSet<_>>::new();
-    for key @ (service, fact) in podman.keys().chain(ours.keys()) {
+    for key @ (service, fact) in docker.keys().chain(ours.keys()) {
         let [theirs, ours] =
-            [podman, ours].map(|facts| facts.get(key).map_or(ABSENT, String::as_str));
+            [docker, ours].map(|facts| facts.get(key).map_or(ABSENT, String::as_str));
         if theirs != ours {
             found
                 .entry(format!("{fact}: {theirs} → {ours}"))

@@ -166,12 +166,6 @@ fn exec(
     known: &KnownSecrets,
     context: &mut Context<'_>,
 ) -> Object {
-    if app.node.get("user").is_some() {
-        context.report.warn(
-            location,
-            "The health check runs as root, not as `user`. Files that it creates belong to root.",
-        );
-    }
     let mut words = Vec::from_iter(
         command
             .iter()

@@ -2,9 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use domain_spec::app::oci::launcher;
+
 use super::app::App;
 use super::context::Context;
 use super::context::dotenv::Pair;
+use crate::hcl::Expr;
 use crate::report::Result;
 use crate::yaml::Node;
 
@@ -60,9 +63,24 @@ pub(super) fn convert(app: &mut App<'_>, context: &mut Context<'_>) {
         });
     }
     lxc.dedup();
+    let lxc = lxc.join("\n");
+    app.convert("group_add", context, |app, node, context| {
+        groups(app, node, &lxc, context)
+    });
     if !lxc.is_empty() {
-        app.config("raw.lxc", lxc.join("\n"));
+        app.config("raw.lxc", lxc);
     }
+}
+
+fn groups(app: &mut App<'_>, node: &Node, lxc: &str, context: &mut Context<'_>) -> Result<()> {
+    let groups = node.items()?.iter().map(|group| context.expr(group));
+    let groups = Expr::list(groups.collect::<Result<Vec<_>>>()?);
+    if launcher::has_capabilities(lxc) {
+        app.workload().set("groups", groups).origin(&node.location);
+    } else {
+        context.report.warn(&node.location, "`group_add` is left out, because it needs the capabilities CHOWN, SETGID and SETUID. Add them to `cap_add`, or name the group in `user`.");
+    }
+    Ok(())
 }
 
 /// Returns the lines for LXC.

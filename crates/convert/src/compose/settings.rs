@@ -12,9 +12,9 @@ use crate::report::Result;
 use crate::yaml::Node;
 
 /// The settings that need no equivalent, and why.
-const HARMLESS: [(&str, &str); 9] = [
+const HARMLESS: [(&str, &str); 7] = [
     ("annotations", "Annotations have no effect on a workload."),
-    ("attach", NO_TERMINAL),
+    ("attach", "Read the output with `homelabctl logs`."),
     ("develop", "`develop` is only for `docker compose watch`."),
     (
         "expose",
@@ -32,14 +32,10 @@ const HARMLESS: [(&str, &str); 9] = [
         "pull_policy",
         "The provider pins the image. Set `image.track` to follow its tag.",
     ),
-    ("stdin_open", NO_TERMINAL),
-    ("tty", NO_TERMINAL),
 ];
 
-const NO_TERMINAL: &str = "A workload needs no terminal. Use `homelabctl exec` for a shell.";
-
 /// The settings that are left out although they have an effect, and what the user should know.
-const DROPPED: [(&str, &str); 13] = [
+const DROPPED: [(&str, &str); 12] = [
     ("cgroup", OWN_NAMESPACES),
     ("cgroup_parent", OWN_NAMESPACES),
     ("ipc", OWN_NAMESPACES),
@@ -51,10 +47,6 @@ const DROPPED: [(&str, &str); 13] = [
     (
         "external_links",
         "An app reaches those outside its stack by their names on a shared private network. Add further names to their `private_aliases`.",
-    ),
-    (
-        "group_add",
-        "The process has no supplementary groups. Set its group in `workload.user`.",
     ),
     (
         "post_start",
@@ -102,6 +94,9 @@ pub(super) fn convert(app: &mut App<'_>, context: &mut Context<'_>) {
     app.convert("scale", context, replicas);
     app.convert("user", context, user);
     app.convert("init", context, init);
+    for key in ["stdin_open", "tty"] {
+        app.convert(key, context, tty);
+    }
     app.convert("working_dir", context, |app, node, context| {
         let folder = clean_path(&context.text(node)?);
         if folder.as_str().is_empty() {
@@ -205,14 +200,18 @@ fn user(app: &mut App<'_>, node: &Node, context: &mut Context<'_>) -> Result<()>
     if text.as_str().is_empty() {
         return Ok(());
     }
-    if !text
-        .as_str()
-        .starts_with(|first: char| first.is_alphabetic() || first == '_')
-    {
-        context.report.warn(&node.location, "A numeric user keeps the image's HOME, and the image's group unless you name one. If the image has a name for this user, write that.");
-    }
     let user = context.public(&text, &node.location)?;
     app.workload().set("user", user).origin(&node.location);
+    Ok(())
+}
+
+fn tty(app: &mut App<'_>, node: &Node, context: &mut Context<'_>) -> Result<()> {
+    if context.flag(node)? {
+        app.workload().set("tty", true).origin(&node.location);
+    } else {
+        let why = "The program's input is empty by default.";
+        context.report.ignore(&node.location, why);
+    }
     Ok(())
 }
 

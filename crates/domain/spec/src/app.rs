@@ -365,7 +365,7 @@ impl AppSpec {
         let mut spec = self.clone();
         (spec.image.digest, spec.secrets_revision) = (None, None);
         (spec.image.config, spec.image.process_model) = Default::default();
-        spec.image.passes_home = false;
+        (spec.image.passes_home, spec.image.has_launcher) = (false, false);
         spec.health = spec.health.declared();
         // Earlier releases have published specs without this flag.
         spec.health.is_time_declared = false;

@@ -61,6 +61,9 @@ pub struct Image {
     /// Whether the process gets the `HOME` of the OCI image. The provider chooses that when it creates the app.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub passes_home: bool,
+    /// Whether the launcher starts the program of the OCI image. The provider chooses that for each generation.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub has_launcher: bool,
 }
 
 /// The name of an image.
@@ -113,6 +116,7 @@ impl Image {
             config: None,
             process_model: ProcessModel::default(),
             passes_home: false,
+            has_launcher: false,
         }
     }
 

@@ -16,6 +16,19 @@ pub const OLDEST_AGENT: &str = "0.4.0";
 /// The first version that reads `health.is_implied` and `health.is_time_declared`.
 pub const HEALTH_FLAGS: &str = "0.5.0";
 
+/// The first version that reads `workload.extra_hosts`, `workload.groups` and `workload.tty`.
+const PROCESS_SETTINGS: &str = "0.5.0";
+
+/// Returns the first version that reads all that the user has declared in `spec`.
+pub fn needed_by(spec: &AppSpec) -> &'static str {
+    let process = &spec.workload.process;
+    if process.extra_hosts.is_empty() && process.groups.is_empty() && !process.tty {
+        OLDEST_AGENT
+    } else {
+        PROCESS_SETTINGS
+    }
+}
+
 /// Returns an agent's version: from the alias of a provider-supplied image, or else from the agent's instance config.
 /// An agent writes that config after its start. Until then it counts as [`OLDEST_AGENT`], so that it blocks no apply.
 fn version<'a>(agent: &'a Workload, observation: &'a Observation) -> &'a str {

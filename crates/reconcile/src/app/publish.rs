@@ -21,7 +21,7 @@ use domain_spec::app::oci::{ProcessModel, home};
 use domain_spec::app::secret::{self, PreviousRevision, ResolvedSecrets, Secrets};
 use domain_spec::app::{AppSpec, AppType, Check, agent, file};
 use domain_spec::image::ImageConfig;
-use domain_workloads::compatibility::{HEALTH_FLAGS, OLDEST_AGENT};
+use domain_workloads::compatibility::{HEALTH_FLAGS, needed_by};
 use domain_workloads::preflight::image_volumes;
 use domain_workloads::preflight::root_disk;
 use domain_workloads::rollout::PROBE_INTERVAL;
@@ -267,6 +267,7 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
     let mut spec = retry_transient(|| image::pin(cluster, spec.clone())).await?;
     image::check_login(cluster, &spec, &before).await?;
     spec.image.process_model = process_model::for_apply(&spec, &before);
+    spec.image.has_launcher = image::launcher::choose(cluster, &spec, &before, listing).await?;
     let workloads = index::configs_of_app(&spec.name, &listing.instances);
     let choice = home::earlier_choice(live_spec(fleet, &spec.name), &workloads, wanted.is_new);
     spec.image.config = image_config(cluster, &spec, &before, choice).await?;
@@ -349,7 +350,7 @@ async fn read(
             retry_transient(|| try_join(read_basic(cluster), facts::read(cluster))).await?;
         // Publishing the agent app is what upgrades the agents.
         if wanted.spec.r#type != AppType::Agent
-            && agents::wait_for_upgrade(cluster, &unit, OLDEST_AGENT, &snapshot).await?
+            && agents::wait_for_upgrade(cluster, &unit, needed_by(&wanted.spec), &snapshot).await?
         {
             continue;
         }

@@ -8,7 +8,13 @@ use domain_workloads::rollout::{Conflict, Failure};
 #[derive(Debug, thiserror::Error)]
 pub enum RolloutError {
     #[error(transparent)]
-    UnknownUser(domain_spec::app::oci::UnknownName),
+    Identity(domain_spec::app::oci::IdentityError),
+    /// This build has no launcher for the architecture of an instance.
+    #[error(
+        "this build has no launcher for {0}. In homelab's source folder, run `rustup target add \
+         {0}-unknown-linux-musl` and `make install`"
+    )]
+    NoLauncher(String),
     /// A share has prevented a workload from starting.
     #[error("{0}")]
     Share(String),

@@ -15,7 +15,7 @@ use domain_spec::app::secret::{self, Secrets};
 use domain_spec::app::{AppSpec, file};
 use domain_spec::job::{Action, JobSpec};
 use domain_spec::value::moment::Moment;
-use domain_workloads::compatibility::OLDEST_AGENT;
+use domain_workloads::compatibility::{OLDEST_AGENT, needed_by};
 use domain_workloads::process_model;
 use incus::server;
 use serde_json::Value as Json;
@@ -169,7 +169,11 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<(JobSpec, S
     let (_, mut before) = read(cluster, wanted).await?;
     let snapshot = retry_transient(|| snapshot::read_basic(cluster)).await?;
     let unit = Unit::App(wanted.spec.name.clone());
-    agents::wait_for_upgrade(cluster, &unit, OLDEST_AGENT, &snapshot).await?;
+    let needed = match &wanted.spec.action {
+        Action::Container(container) => needed_by(container),
+        _ => OLDEST_AGENT,
+    };
+    agents::wait_for_upgrade(cluster, &unit, needed, &snapshot).await?;
     // The record of an interrupted create may come from another configuration, so reuse only its image, not its
     // secrets.
     before.secrets.take_if(|_| wanted.is_new);
@@ -191,6 +195,9 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<(JobSpec, S
         let choice =
             predecessor.and_then(|one| home::earlier_choice(Some(one.spec), &[], wanted.is_new));
         **container = resolve_image(cluster, (**container).clone(), choice).await?;
+        let (new, listing) = (AppRecord::default(), &snapshot.listing);
+        container.image.has_launcher =
+            image::launcher::choose(cluster, container, &new, listing).await?;
         issues.extend(Box::pin(check_container(cluster, container, &snapshot)).await?);
     }
     if issues.is_empty() {

@@ -228,7 +228,7 @@ fn checks() -> [Attribute; 6] {
             duration("timeout").describe("How long the command may run before the check fails; `5s` if unset."),
         ])
         .optional()
-        .describe("Healthy when a command exits with 0. It runs as root. The provider stops a command that hangs; \
+        .describe("Healthy when a command exits with 0. In an OCI container it runs as the app's user, and elsewhere as root. The provider stops a command that hangs; \
             under an init, that needs the program `timeout` in the image."),
         Attribute::single("http", [
             port().describe("The port, from 1 to 65535."),

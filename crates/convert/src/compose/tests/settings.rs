@@ -231,3 +231,22 @@ fn a_hook_before_the_start_is_left_out_with_a_warning() {
         .has("homelab_app")
         .reports(Severity::Warning, 4, "No hooks run");
 }
+
+#[test]
+fn further_groups_stay_unless_their_capabilities_are_dropped() {
+    let groups = "group_add: [video, 109]";
+    for capabilities in ["", "cap_drop: [ALL]\ncap_add: [CHOWN, SETGID, SETUID]"] {
+        service(&format!("{groups}\n{capabilities}")).has(r#"groups = ["video", "109"]"#);
+    }
+    service(&format!("{groups}\ncap_drop: [ALL]"))
+        .lacks("groups =")
+        .reports(Severity::Warning, 4, "`group_add` is left out");
+}
+
+#[test]
+fn a_service_with_an_open_input_gets_a_terminal() {
+    for settings in ["tty: true", "stdin_open: true\ntty: false"] {
+        service(settings).has("tty = true");
+    }
+    service("tty: false").lacks("tty =");
+}

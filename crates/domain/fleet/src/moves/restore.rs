@@ -72,6 +72,7 @@ impl Restore {
                 min_age_seconds: spec.image.min_age_seconds,
                 process_model: spec.image.process_model,
                 passes_home: spec.image.passes_home,
+                has_launcher: spec.image.has_launcher,
                 ..image.clone()
             };
         }

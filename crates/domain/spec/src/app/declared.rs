@@ -184,6 +184,8 @@ pub struct DeclaredWorkload {
     pub init: Given<bool>,
     pub hostname: Given<String>,
     pub extra_hosts: Given<GivenMap>,
+    pub groups: Given<Vec<Given<String>>>,
+    pub tty: Given<bool>,
     pub stop_grace_period: Given<String>,
     pub logs: Given<String>,
     pub shm_size: Given<String>,

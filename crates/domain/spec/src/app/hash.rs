@@ -149,6 +149,7 @@ fn hashed_image(image: &Image) -> Image {
         config: _,
         process_model: _,
         passes_home: _,
+        has_launcher: _,
     } = image;
     Image {
         server: server.clone(),
@@ -226,6 +227,8 @@ fn hashed_whole(
         init: _,
         hostname: _,
         extra_hosts: _,
+        groups: _,
+        tty: _,
     }: Process,
     Volume {
         class: _,

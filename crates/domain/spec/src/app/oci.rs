@@ -5,14 +5,15 @@ pub mod exit;
 mod health;
 pub mod home;
 pub mod init;
+pub mod launcher;
 mod model;
 pub mod raw_lxc;
-mod user;
+pub mod user;
 
 pub use container::Container;
 pub use health::ExecOptions;
 pub use model::ProcessModel;
-pub use user::{UnknownName, User, UserName};
+pub use user::{IdentityError, User, UserName};
 
 /// The config keys of an Incus instance.
 pub type Config = std::collections::BTreeMap<String, String>;

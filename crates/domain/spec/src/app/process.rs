@@ -42,6 +42,12 @@ pub struct Process {
     /// Further names in the hosts file. Each has an IP address, or `host-gateway` for that of the member.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub extra_hosts: BTreeMap<String, String>,
+    /// Further supplementary groups, as names of the image or as numbers.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub groups: Vec<String>,
+    /// Whether the program's input is the console, instead of `/dev/null`.
+    #[serde(skip_serializing_if = "core::ops::Not::not")]
+    pub tty: bool,
 }
 
 impl Process {

@@ -77,6 +77,7 @@ pub(super) fn check_low_level(spec: &AppSpec, facts: &Facts, issues: &mut Vec<Is
             "extra_hosts",
             "An entry in the hosts file",
         ),
+        (!process.groups.is_empty(), "groups", "A further group"),
         (
             process.init == Some(false),
             "init",

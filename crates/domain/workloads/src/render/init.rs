@@ -1,8 +1,8 @@
-//! Renders which program runs as PID 1 of an OCI container, and its stop signal. The user's own lines in `raw.lxc` take
+//! Renders the command that starts an OCI container, and its stop signal. The user's own lines in `raw.lxc` take
 //! precedence.
 
 use domain_spec::app::oci::raw_lxc::{self, EXECUTE_COMMAND, INIT_COMMAND, LOG_LEVEL, STOP_SIGNAL};
-use domain_spec::app::oci::{ProcessModel, exit, init};
+use domain_spec::app::oci::{ProcessModel, exit, init, launcher};
 use domain_spec::app::{AppSpec, Signal};
 
 use super::{Rendered, Target};
@@ -29,17 +29,29 @@ pub(super) fn render(rendered: &mut Rendered, spec: &AppSpec, target: &Target) {
     }
 
     // The program is unknown if the registry was unreachable. In that case, leave the start command to Incus.
-    let is_direct = is_docker
-        && process.init != Some(true)
+    let is_ours = is_docker
         && program.is_some_and(|program| program != SYSTEM_INIT)
         && may_set(rendered, EXECUTE_COMMAND)
         && may_set(rendered, INIT_COMMAND);
-    let command = raw_lxc::command(&arguments).filter(|_| is_direct);
-    if let Some(command) = &command {
+    let line = if spec.image.has_launcher {
+        let keys = rendered.config.keys().chain(target.profile_config.keys());
+        raw_lxc::command(&launcher::command(spec, keys, &arguments))
+    } else {
+        raw_lxc::command(&arguments)
+    };
+    let line = line.filter(|_| is_ours);
+    // An init system needs no second init.
+    let is_init_system = program.is_some_and(init::is_init_system);
+    let is_direct = process.init != Some(true) || is_init_system && spec.image.has_launcher;
+    let command = line.as_ref().filter(|_| is_direct);
+    if let Some(command) = command {
         rendered.set_lxc(target, EXECUTE_COMMAND, "");
         rendered.set_lxc(target, INIT_COMMAND, command);
-    } else if !program.is_some_and(init::is_init_system) {
+    } else if !is_init_system {
         rendered.config.extend(init::guard(&config));
+        if let Some(line) = line.as_ref().filter(|_| spec.image.has_launcher) {
+            rendered.set_lxc(target, EXECUTE_COMMAND, line);
+        }
     }
 
     // Incus ignores the image's STOPSIGNAL, and sends SIGPWR. Only LXC's init turns that into SIGTERM.

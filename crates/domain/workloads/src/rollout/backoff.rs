@@ -6,6 +6,7 @@
 use core::time::Duration;
 
 use domain_fleet::observation::Workload;
+use domain_spec::app::oci::launcher;
 use domain_spec::value::moment::Moment;
 
 use super::Inputs;
@@ -16,7 +17,11 @@ const MAX_PAUSE_SECONDS: u64 = 10;
 impl Inputs<'_> {
     /// Returns when to restart an exited candidate, or `None` if the candidate counts as failed.
     pub(super) fn next_restart(&self, candidate: &Workload) -> Option<Moment> {
-        self.observation.containers.get(&candidate.name)?;
+        let container = self.observation.containers.get(&candidate.name)?;
+        let exit_code = self.memory.steps.exit_code(&candidate.name);
+        if container.has_launcher && exit_code.is_some_and(launcher::means_no_program) {
+            return None;
+        }
         let is_fallback = |one: &Workload| {
             let is_older = one.place == candidate.place && one.name != candidate.name;
             one.status.is_reachable() && (is_older || !self.is_up_to_date(one))

@@ -1,11 +1,13 @@
-//! Prepares a stopped OCI container with what can only be computed once the instance exists: its hosts file, and the
-//! uid and gid of a user that is given by name.
+//! Prepares a stopped OCI container with what can only be computed once the instance exists: its hosts file, its
+//! launcher, and the ids of its user and groups.
 
 use std::net::Ipv4Addr;
 
 use domain_spec::app::AppSpec;
-use domain_spec::app::oci::UserName;
+use domain_spec::app::oci::user::{self, Accounts};
+use domain_spec::app::oci::{Config, launcher};
 use domain_workloads::render::{Files, Target, hosts};
+use futures_util::future::try_join;
 use incus::file::{self, Content};
 use incus::instance;
 
@@ -13,14 +15,15 @@ use super::files;
 use crate::cluster::Cluster;
 use crate::context::fence::Fence;
 use crate::error::{Error, RolloutError};
-use crate::networking::uplink;
+use crate::image;
+use crate::networking::{edit_config, uplink};
 use crate::snapshot::read_basic;
 
 /// The size limit in bytes for reading `/etc/passwd` and `/etc/group`.
 const MAX_SIZE: usize = 1 << 20;
 
 pub(super) fn needs_preparation(spec: &AppSpec, target: &Target) -> bool {
-    hosts::is_managed(spec, target) || spec.workload.process.user_name().is_some()
+    hosts::is_managed(spec, target) || user::needs_accounts(spec)
 }
 
 pub(super) async fn prepare(
@@ -42,23 +45,14 @@ pub(super) async fn prepare(
     if instance.status != "Stopped" {
         return Ok(());
     }
-    if let Some(user) = spec.workload.process.user_name() {
-        let passwd = read(cluster, name, UserName::PASSWD).await?;
-        let groups = read(cluster, name, UserName::GROUP).await?;
-        let keys = user
-            .resolve(spec, &passwd, &groups)
-            .map_err(RolloutError::UnknownUser)?;
-        fence
-            .send(instance::patch_config(
-                &cluster.project,
-                name,
-                &keys,
-                &instance.description,
-            ))
-            .await?;
+    let config = instance.expanded_config.clone().unwrap_or_default();
+    if user::needs_accounts(spec) {
+        Box::pin(set_identity(fence, spec, name, &config)).await?;
+    }
+    if launcher::is_in(&config) {
+        Box::pin(image::launcher::write(fence, &instance)).await?;
     }
     if hosts::is_managed(spec, target) {
-        let config = instance.expanded_config.unwrap_or_default();
         let devices = instance.expanded_devices.unwrap_or_default();
         let mut member = None;
         if hosts::names_member(spec) {
@@ -68,6 +62,24 @@ pub(super) async fn prepare(
         files::write(fence, name, &Files(vec![file])).await?;
     }
     Ok(())
+}
+
+async fn set_identity(
+    fence: &Fence<'_>,
+    spec: &AppSpec,
+    name: &str,
+    config: &Config,
+) -> Result<(), Error> {
+    let read = |path| read(fence.cluster(), name, path);
+    let (passwd, group) = &try_join(read(user::PASSWD), read(user::GROUP)).await?;
+    let identity = Accounts { passwd, group }
+        .resolve(spec, config)
+        .map_err(RolloutError::Identity)?;
+    if identity.changes(config).is_empty() {
+        return Ok(());
+    }
+    // The agent may add the hook of a lease to `raw.lxc` at any time, and this change must not remove it.
+    edit_config(fence, name, |_, own| identity.changes(own)).await
 }
 
 /// Returns the address of the member at `location`. A single server has no entry among the members.

@@ -8,7 +8,7 @@ use crate::given::validate_no_nulls;
 use crate::resources::share;
 
 /// Returns the attributes of `workload` that configure the process and the in-memory file systems.
-pub(super) fn process() -> [Attribute; 12] {
+pub(super) fn process() -> [Attribute; 14] {
     let arguments = |name| {
         Attribute::list(name, Type::String)
             .optional()
@@ -22,8 +22,16 @@ pub(super) fn process() -> [Attribute; 12] {
         ),
         arguments("entrypoint").describe("Replaces the ENTRYPOINT of an OCI image, and drops its CMD."),
         Attribute::string("user").optional().describe(
-            "The user that the process of an OCI image runs as: `www-data`, `472`, or `472:473` with a group. A name gets \
-             its group and `HOME` from the image's `/etc/passwd`. A number keeps the image's group and `HOME`.",
+            "The user that the process of an OCI image runs as: `www-data`, `472`, or `472:473` with a group. It gets \
+             its groups and `HOME` from the image's `/etc/passwd` and `/etc/group`. A user with a group gets no other groups \
+             from there.",
+        ),
+        arguments("groups").describe(
+            "Further supplementary groups of that process, as names of the image or as numbers, such as `[\"video\", \"109\"]`.",
+        ),
+        Attribute::bool("tty").optional().describe(
+            "Whether the program of an OCI image reads from a terminal, which `incus console` opens. By default its input \
+             is `/dev/null`, as under Docker. A shell ends at once without a terminal.",
         ),
         Attribute::string("hostname").optional().describe(
             "The host name of an OCI container, also in `$HOSTNAME`. The default is the name of the workload, which changes \

@@ -10,6 +10,7 @@ use super::workload::{read_list, read_map};
 use super::{Declared, DeclaredWorkload};
 use crate::app::keys::SHUTDOWN_TIMEOUT;
 use crate::app::oci::raw_lxc;
+use crate::app::oci::user::is_name_or_id;
 use crate::app::process::{HOST_GATEWAY, argument_error};
 use crate::app::{MAX_STOP_GRACE, Process};
 use crate::image::Image;
@@ -54,6 +55,7 @@ pub fn read(workload: &DeclaredWorkload, issues: &mut Vec<Issue>) -> Option<Proc
         .hostname
         .optional(|text| read_hostname(text, issues));
     let extra_hosts = read_extra_hosts(workload, issues);
+    let groups = read_groups(workload, issues);
     let process = Process {
         entrypoint: entrypoint?,
         command: command?,
@@ -63,11 +65,29 @@ pub fn read(workload: &DeclaredWorkload, issues: &mut Vec<Issue>) -> Option<Proc
         init: workload.init.optional(|init| Some(*init))?,
         hostname: hostname?,
         extra_hosts: extra_hosts?,
+        groups: groups?,
+        tty: workload.tty.optional(|tty| Some(*tty))?.unwrap_or(false),
     };
     if process.entrypoint.is_some() {
         issues.extend(process.check_program(None));
     }
     Some(process)
+}
+
+fn read_groups(workload: &DeclaredWorkload, issues: &mut Vec<Issue>) -> Option<Vec<String>> {
+    for (index, group) in workload.groups.known().into_iter().flatten().enumerate() {
+        if let Some(text) = group.known().filter(|text| !is_name_or_id(text)) {
+            let mut at = attribute_path(&["workload", "groups"]);
+            at.push(Step::Index(index));
+            issues.push(Issue::new(
+                at,
+                "The group is not valid",
+                format!("It is {text:?}. Expected one name such as \"video\", or one number such as \"44\"."),
+            ));
+        }
+    }
+    let groups = workload.groups.optional(|groups| read_list(groups))?;
+    Some(groups.unwrap_or_default())
 }
 
 fn read_extra_hosts(
@@ -231,6 +251,8 @@ pub(super) fn check_image(declared: &Declared, image: Option<&Image>, issues: &m
         ("init", workload.init.is_set()),
         ("hostname", workload.hostname.is_set()),
         ("extra_hosts", workload.extra_hosts.is_set()),
+        ("groups", workload.groups.is_set()),
+        ("tty", workload.tty.is_set()),
     ] {
         if is_set {
             issues.push(Issue::new(

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::init::Init;
-use super::{Config, ProcessModel, raw_lxc};
+use super::{Config, ProcessModel, launcher, raw_lxc};
 use crate::app::Owner;
 
 /// The observed settings of an OCI container.
@@ -16,6 +16,8 @@ pub struct Container {
     pub working_dir: String,
     /// Whether LXC is configured to log the program's exit code.
     pub logs_exit: bool,
+    #[serde(default)]
+    pub has_launcher: bool,
 }
 
 impl Container {
@@ -43,6 +45,7 @@ impl Container {
             },
             working_dir: config.get("oci.cwd").cloned().unwrap_or_default(),
             logs_exit: raw(raw_lxc::LOG_LEVEL).is_some(),
+            has_launcher: launcher::is_in(config),
         })
     }
 }

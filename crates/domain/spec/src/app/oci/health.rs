@@ -58,12 +58,13 @@ impl AppSpec {
         }
     }
 
-    /// Returns how to run the health command. The image's HEALTHCHECK runs as the user of the app's process, as under
-    /// Docker. A declared command runs as root.
+    /// Returns how to run the health command. It runs as the user of the app's process, as under Docker. In a workload
+    /// without the launcher, a declared command runs as root, because it has passed its trial that way.
     pub fn exec_options(&self, container: Option<&Container>) -> ExecOptions {
         container.map_or_else(ExecOptions::default, |container| ExecOptions {
             working_dir: container.working_dir.clone(),
-            user: (self.health.check == Check::Image {}).then_some(container.user),
+            user: (container.has_launcher || self.health.check == Check::Image {})
+                .then_some(container.user),
             lacks_reaper: container.init == Init::Program,
         })
     }

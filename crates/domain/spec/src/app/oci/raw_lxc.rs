@@ -21,6 +21,24 @@ pub fn get<'a>(text: &'a str, key: &str) -> Option<&'a str> {
     Some(value.trim())
 }
 
+/// Whether root has the capability `name`, such as `setuid`, in a container with this configuration.
+pub fn has_capability(text: &str, name: &str) -> bool {
+    // The lines of a key add up, and an empty one starts anew.
+    let list = |key: &str| {
+        let lines = text.lines().rev().filter_map(|line| line.split_once('='));
+        let values = lines
+            .filter(|(own, _)| own.trim() == key)
+            .map(|(_, value)| value.trim());
+        Vec::from_iter(
+            values
+                .take_while(|value| !value.is_empty())
+                .flat_map(str::split_whitespace),
+        )
+    };
+    let kept = list("lxc.cap.keep");
+    !list("lxc.cap.drop").contains(&name) && (kept.is_empty() || kept.contains(&name))
+}
+
 /// Formats a command line as a value of LXC's configuration. Returns `None` if LXC's syntax can't express an argument.
 pub fn command(arguments: &[String]) -> Option<String> {
     let quote = |argument: &String| {

@@ -3,6 +3,7 @@
 mod exits;
 mod homes;
 mod identity;
+mod launcher;
 
 use domain_fleet::observation::{Observation, Workload};
 use domain_spec::app::oci::init::{Init, guard_next_start};

@@ -95,6 +95,19 @@ fn a_missing_program_fails_at_once_and_is_named() {
     );
 }
 
+#[test]
+fn a_program_that_the_launcher_cannot_execute_gets_no_restart() {
+    for (code, has_failed) in [(126, true), (127, true), (1, false)] {
+        let (mut there, name) = (exited("0 g1 v2 stopped kept, trial 0 g1 5s"), "web-0-g1");
+        let container = there.observation.containers.get_mut(name);
+        container.expect("a container").has_launcher = true;
+        let codes = &mut there.memory.steps.exit_codes;
+        codes.insert(name.to_owned(), Some(ExitCode::from(code)));
+        let failure = decide_on("v2 x1", &there).rollout_record.failure;
+        assert_eq!(failure.is_some(), has_failed, "{code}");
+    }
+}
+
 /// Fails the start that the rollout has decided on. If `started_at` is new, the container has run all the same.
 fn fail_start(there: &mut Fixture, started_at: &str) {
     let observe = |there: &mut Fixture| {

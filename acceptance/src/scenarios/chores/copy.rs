@@ -42,7 +42,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
         .says("has failed")?;
     shell.expect("homelabctl exec kv -- ls /data", "tree\ntwo")?;
     shell
-        .run("head -c 80000000 /dev/zero >bad/large; ! homelabctl cp --replace --yes bad kv:/data")?
+        .run("head -c 80000000 /dev/urandom >bad/large; ! homelabctl cp --replace --yes bad kv:/data")?
         .says("`size` allows only 64 MiB")?;
     shell.run("homelabctl cp --replace --yes tree kv:/data; homelabctl cp kv:/data three")?;
     shell.expect(&same_as_tree("three"), owners)?;

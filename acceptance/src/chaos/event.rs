@@ -87,5 +87,6 @@ pub(super) enum PointKind {
     Upgrade,
     Copy,
     Rescue,
+    Retired,
     Backup,
 }

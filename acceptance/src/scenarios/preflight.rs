@@ -21,7 +21,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "settings_that_incus_rejects_stop_no_workload",
-        proves: "One apply reports an unknown key, an invalid size, a multi-line variable and a missing network. The \
+        proves: "One apply reports an unknown key, an invalid value, a multi-line variable and a missing network. The \
                  workload keeps running, and the dry run leaves no profile behind.",
         group: "preflight",
         needs: &[],
@@ -124,13 +124,13 @@ fn typos(context: &Context) -> Result<()> {
     };
     let before = own()?;
     write(
-        "\n    config      = { \"limits.memoryy\" = \"1GiB\", \"limits.memory\" = \"512 MB\" }\n    \
+        "\n    config      = { \"limits.memoryy\" = \"1GiB\", \"limits.processes\" = \"many\" }\n    \
          environment = { MOTD = \"two\\nlines\" }\n    \
          devices     = { eth0 = { type = \"nic\", network = \"nowhere\" } }\n  ",
     )?;
     workspace.apply()?.failed()?.says_all(&[
         "Incus doesn't know limits.memoryy",
-        "Incus refuses the value of limits.memory",
+        "Incus refuses the value of limits.processes",
         "Incus refuses the environment variable MOTD",
         "Incus refuses the device eth0",
     ])?;

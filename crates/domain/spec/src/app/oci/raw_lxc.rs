@@ -23,7 +23,7 @@ pub fn get<'a>(text: &'a str, key: &str) -> Option<&'a str> {
 
 /// Whether root has the capability `name`, such as `setuid`, in a container with this configuration.
 pub fn has_capability(text: &str, name: &str) -> bool {
-    // The lines of a key add up, and an empty one starts anew.
+    // LXC joins the values of all lines with the same key. An empty value clears the earlier ones.
     let list = |key: &str| {
         let lines = text.lines().rev().filter_map(|line| line.split_once('='));
         let values = lines

@@ -1,4 +1,4 @@
-//! Tests which workloads get the launcher, and what it is told.
+//! Tests which workloads get the launcher, and which arguments it gets.
 
 use domain_fleet::store::AppRecord;
 use domain_fleet::store::entry::{Entry, Executor};

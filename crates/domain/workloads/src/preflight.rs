@@ -51,6 +51,7 @@ pub fn check(
     }
     issues.extend(unsupported(spec, noun, &facts.server));
     features::check_low_level(spec, facts, &mut issues);
+    issues.extend(features::check_groups(spec, facts));
     issues.extend(facts.forbidden_targeting());
     issues.extend(spec.check_image_healthcheck());
     issues.extend(

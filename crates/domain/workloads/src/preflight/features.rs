@@ -2,6 +2,7 @@
 
 use domain_fleet::facts::{Facts, ServerInfo};
 use domain_spec::app::noun::Noun;
+use domain_spec::app::oci::{launcher, raw_lxc};
 use domain_spec::app::{AppSpec, Extension, Replicas};
 use domain_spec::value::issue::{Issue, Step, attribute, element};
 
@@ -54,6 +55,25 @@ pub fn unsupported(spec: &AppSpec, noun: Noun, server: &ServerInfo) -> Vec<Issue
     issues
 }
 
+/// Refuses `workload.groups` if the launcher lacks the capabilities to set them.
+pub(super) fn check_groups(spec: &AppSpec, facts: &Facts) -> Option<Issue> {
+    spec.workload.process.groups.first()?;
+    let target = Target::new(spec, facts);
+    let own = spec
+        .workload
+        .config
+        .get(raw_lxc::KEY)
+        .filter(|text| !text.is_empty());
+    let lines = own.or(target.profile_config.get(raw_lxc::KEY))?;
+    (!launcher::has_capabilities(lines)).then(|| {
+        Issue::new(
+            [attribute("workload"), attribute("groups")].concat(),
+            "The process can't get its groups",
+            "`raw.lxc` drops one of the capabilities chown, setgid and setuid. Keep them, or remove `groups`. Nothing was changed.",
+        )
+    })
+}
+
 /// Refuses the declared settings that need `raw.lxc` in a project that forbids it.
 pub(super) fn check_low_level(spec: &AppSpec, facts: &Facts, issues: &mut Vec<Issue>) {
     if !facts.forbids_low_level() {
@@ -101,5 +121,26 @@ pub(super) fn check_low_level(spec: &AppSpec, facts: &Facts, issues: &mut Vec<Is
                 facts.project
             ),
         ));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use domain_spec::app::{AppType, Replicas};
+
+    use super::*;
+
+    #[test]
+    fn groups_without_their_capabilities_are_refused_before_the_app_stops() {
+        let image = "redis:7".parse().expect("a reference");
+        let mut spec = AppSpec::new("db", AppType::GenericExclusive, Replicas::Count(1), image);
+        spec.workload.process.groups = vec!["44".to_owned()];
+        for (lines, is_refused) in [
+            ("lxc.cap.drop = mknod", false),
+            ("lxc.cap.keep = none", true),
+        ] {
+            spec.workload.config = [(raw_lxc::KEY.to_owned(), lines.to_owned())].into();
+            assert_eq!(check_groups(&spec, &Facts::default()).is_some(), is_refused);
+        }
     }
 }

@@ -3,6 +3,7 @@
 //!
 //! With `KEEP_LAB=1`, a failed step waits, so that you can fix the cause and repeat the step in the same lab.
 
+mod from_docker;
 mod home;
 mod one_server;
 mod projects;
@@ -32,6 +33,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 2100,
         tier: Tier::Scenarios,
         run: story::of_the_example,
+    },
+    Scenario {
+        name: "a_household_moves_in_from_its_running_docker",
+        proves: "On one server with default settings, `init` and `migrate` move examples/household and a PostgreSQL with \
+                 2 GiB. No confirmed write is lost, and all projects work, also after a boot. It prints each outage.",
+        group: GROUP,
+        needs: &[Need::Images, Need::WireGuard],
+        seconds: 1200,
+        tier: Tier::Soak,
+        run: from_docker::run,
     },
     Scenario {
         name: "a_household_with_home_assistant_keeps_its_data",

@@ -51,6 +51,29 @@ pub(super) const SCENARIOS: &[Scenario] = &[
 
 const MIGRATE: &str = "$CTL migrate --tofu $FIXTURES/tofu";
 
+/// Starts Docker beside the first member, and sets the variables of `functions.sh`.
+pub(super) fn with_docker(context: &Context, mut site: Site) -> Result<(Site, Docker)> {
+    site.workspace = site.workspace.with_mirror(&context.programs)?;
+    let docker = site.lab.docker_before_incus()?;
+    let text = |path: &Path| path.display().to_string();
+    for (name, value) in docker.environment().into_iter().chain([
+        (
+            "TF_VAR_state_key",
+            "correct horse battery staple".to_owned(),
+        ),
+        ("TOFU", text(&context.programs.tofu)),
+        (
+            "FIXTURES",
+            text(&repository().join("acceptance/fixtures/migrate")),
+        ),
+        ("STACKS", text(docker.folder())),
+        ("SERVER", site.lab.first().address().to_string()),
+    ]) {
+        site.workspace.set(name, &value);
+    }
+    Ok((site, docker))
+}
+
 struct Server {
     docker: Docker,
     site: Site,
@@ -59,25 +82,8 @@ struct Server {
 impl Server {
     /// Starts Docker beside the first member, and its projects with the commands `up`.
     fn up(context: &Context, name: &'static str, members: usize, up: &str) -> Result<Self> {
-        let mut site = Site::on(context, name, Lab::up_with(name, members, Incus::V7)?)?;
-        site.workspace = site.workspace.with_mirror(&context.programs)?;
-        let docker = site.lab.docker_before_incus()?;
-        let text = |path: &Path| path.display().to_string();
-        for (name, value) in docker.environment().into_iter().chain([
-            (
-                "TF_VAR_state_key",
-                "correct horse battery staple".to_owned(),
-            ),
-            ("TOFU", text(&context.programs.tofu)),
-            (
-                "FIXTURES",
-                text(&repository().join("acceptance/fixtures/migrate")),
-            ),
-            ("STACKS", text(docker.folder())),
-            ("SERVER", site.lab.first().address().to_string()),
-        ]) {
-            site.workspace.set(name, &value);
-        }
+        let site = Site::on(context, name, Lab::up_with(name, members, Incus::V7)?)?;
+        let (site, docker) = with_docker(context, site)?;
         let server = Self { docker, site };
         server.sh(&format!("{up}; $CTL init; rm agent.tf"))?;
         server.site.note("Docker runs the projects");

@@ -78,7 +78,11 @@ impl World<'_> {
 }
 
 /// Runs the function `serve` of a project's script during `story`.
-fn with_server(home: &Home, script: &str, story: impl FnOnce() -> Result<()>) -> Result<()> {
+pub(super) fn with_server(
+    home: &Home,
+    script: &str,
+    story: impl FnOnce() -> Result<()>,
+) -> Result<()> {
     let arguments = ["-ec", &with_script(script, "serve")];
     let server = home
         .site

@@ -3,12 +3,13 @@
 
 mod probe;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use domain_automation::agent::Pass;
 use domain_automation::agent::firewall::docker::{self, Openings};
+use domain_automation::agent::firewall::ports::{self, ClosedCards, RunningCards};
 use domain_automation::agent::firewall::probe::{Subnets, isolated_workloads};
 use domain_automation::agent::firewall::tables::{Loads, probe_ports};
 use domain_automation::agent::firewall::{Repair, Repairs};
@@ -51,6 +52,7 @@ struct Observed {
     table_ports: BTreeSet<u16>,
     /// The networks of the workloads on this member.
     networks: BTreeSet<String>,
+    cards: BTreeMap<String, RunningCards>,
     is_held: bool,
     is_rolling_out: bool,
 }
@@ -78,6 +80,7 @@ impl FirewallMonitor {
                 .collect(),
             table_ports: probe_ports(view, &pass.own.member),
             networks: docker::networks(view, &pass.own.member),
+            cards: ports::cards(view, &pass.own.member),
             is_held: view.fleet.hold(&pass.app, view.now).is_some(),
             is_rolling_out: pass.is_rolling_out(view),
         }));
@@ -90,6 +93,7 @@ impl FirewallMonitor {
             sleep(INTERVAL).await;
             let observed = self.0.borrow().clone();
             if let Some(observed) = observed.as_ref().filter(|one| !one.is_held) {
+                Box::pin(watcher.close_ports(observed)).await;
                 Box::pin(watcher.open_docker(observed)).await;
             }
             let Some(observed) = observed.filter(|_| nic.error().is_none()) else {
@@ -121,6 +125,7 @@ struct Watcher {
     repairs: Repairs,
     loads: Loads,
     openings: Openings,
+    closed_cards: ClosedCards,
     has_docker: bool,
 }
 
@@ -138,6 +143,7 @@ impl Watcher {
             repairs: Repairs::default(),
             loads: Loads::default(),
             openings: Openings::default(),
+            closed_cards: ClosedCards::default(),
             has_docker: false,
         }
     }
@@ -199,6 +205,22 @@ impl Watcher {
             None => {}
         }
         Ok(repair)
+    }
+
+    async fn close_ports(&mut self, observed: &Observed) {
+        if !self
+            .closed_cards
+            .is_due(&observed.cards, self.started_at.elapsed())
+        {
+            return;
+        }
+        match reload::tables(&observed.cluster, &observed.own).await {
+            Ok(()) => self.closed_cards.record(&observed.cards),
+            Err(error) => tracing::warn!(
+                "could not close the unpublished ports, retrying: {}",
+                error.describe()
+            ),
+        }
     }
 
     async fn open_docker(&mut self, observed: &Observed) {

@@ -51,6 +51,8 @@ resource "homelab_app" "this" {
   service  = { ports = ["443", "80"], address = var.address }
 
   private_networks = var.private_networks
+  # Without a private network, a site may lead to the address of an app on the member's bridge.
+  reaches_all_ports = try(length(var.private_networks), 0) == 0
 
   workload = {
     devices = var.network == null ? null : { eth0 = { type = "nic", network = var.network } }

@@ -5,6 +5,7 @@ mod broken_proxy;
 mod dns;
 mod first_start;
 mod isolation;
+mod ports;
 mod release;
 mod reload;
 mod reload_cluster;
@@ -18,14 +19,33 @@ use crate::scenario::{Need, Scenario, Tier};
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "only_its_own_apps_reach_an_isolated_stack",
-        proves: "On a server like IncusOS, `isolated` closes a running stack to a LAN host with a route and to another stack, \
-                 and closes the Incus API to it. Its service, its checks, its jobs and its names work. A public client \
-                 opens only the public site. Without `isolated` the stack is open again.",
+        proves: "On a server like IncusOS, a stack is closed to a LAN host with a route and to another stack. `isolated` also \
+                 closes the Incus API to it. Its service, its checks, its jobs and its names work. A public client \
+                 opens only the public site.",
         group: "privacy",
         needs: &[Need::Images],
         seconds: 110,
         tier: Tier::Test,
         run: isolation::on_one_server,
+    },
+    Scenario {
+        name: "an_unpublished_port_is_private_by_default",
+        proves: "On Incus 6.0 it answers only its stack, and no app answers a LAN host with a route. Other instances stay \
+                 open. A workload without the hook stays in its stack, and the agent closes it, also after a flush.",
+        group: "privacy",
+        needs: &[],
+        seconds: 110,
+        tier: Tier::Scenarios,
+        run: ports::on_incus_6,
+    },
+    Scenario {
+        name: "an_unpublished_port_stays_private_through_a_flush",
+        proves: "The same holds on Incus 7.0, where a flush of nftables opens no port even for a moment.",
+        group: "privacy",
+        needs: &[Need::Incus7],
+        seconds: 110,
+        tier: Tier::Scenarios,
+        run: ports::on_incus_7,
     },
     Scenario {
         name: "the_apps_of_a_new_isolated_stack_start_with_their_network",

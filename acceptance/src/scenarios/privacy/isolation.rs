@@ -21,12 +21,12 @@ public address   no  no     yes     no      yes    yes
 other stack      no  no     yes     -       -      yes
 own stack        yes yes    -       -       -      no";
 
-const OPEN: &str = "
+const BY_DEFAULT: &str = "
                  db  web:81 service private public Incus
 LAN              no  no     yes     yes     yes    yes
-LAN with a route yes yes    yes     yes     yes    yes
-public address   yes yes    yes     no      yes    yes
-other stack      yes yes    yes     -       -      yes
+LAN with a route no  no     yes     yes     yes    yes
+public address   no  no     yes     no      yes    yes
+other stack      no  no     yes     -       -      yes
 own stack        yes yes    -       -       -      yes";
 
 /// `stack` has attributes of the stack `feeds`. Each of `members` gets another stack.
@@ -113,7 +113,7 @@ pub(super) fn on_one_server(context: &Context) -> Result<()> {
     site.observer().request("PATCH", "/1.0", Some(&listening))?;
     let hcl = |stack| hcl(stack, "{ m1 = null }", "");
     site.deploy(&hcl(""))?;
-    expect_table(&site, OPEN)?;
+    expect_table(&site, BY_DEFAULT)?;
 
     let member = site.lab.first().address();
     let isolated = hcl("isolated = true") + &JOB.replace("10.99.0.1", member);
@@ -133,7 +133,7 @@ pub(super) fn on_one_server(context: &Context) -> Result<()> {
     site.declare(&hcl(""))?;
     apply_only_the_stack(&site)?.says("App web is still isolated")?;
     site.workspace.apply_to_empty_plan()?;
-    expect_table(&site, OPEN)?;
+    expect_table(&site, BY_DEFAULT)?;
     let networks = site.observer().get("/1.0/networks")?.to_string();
     ensure!(
         !networks.contains("homelab-s"),

@@ -7,6 +7,7 @@ use domain_spec::app::device::{Device, Devices, devices_of_profiles, is_true};
 use domain_spec::app::{AppSpec, Volume, VolumeClass};
 use domain_spec::value::issue::Issue;
 
+use crate::observation::port_owner::PortOwner;
 use crate::observation::{Member, Observation};
 
 /// The cluster state that preflight checks an app against.
@@ -37,6 +38,8 @@ pub struct Facts {
     pub ipv4_only_bridges: BTreeSet<String>,
     /// The managed bridges that hand out IPv4 addresses.
     pub dhcp_bridges: BTreeSet<String>,
+    /// The managed bridges that have a subnet without NAT, each with `ipv4` or `ipv6`.
+    pub routed_bridges: BTreeSet<(String, &'static str)>,
     /// The version and the features of Incus.
     pub server: ServerInfo,
     /// The instances of all projects.
@@ -205,6 +208,8 @@ pub struct ClusterInstance {
     /// The expanded devices, with the MAC addresses that Incus has assigned. Empty if the instance's member is
     /// unreachable.
     pub devices: Devices,
+    /// `None` if the instance is no workload, or if its member is unreachable.
+    pub port_owner: Option<PortOwner>,
 }
 
 /// The space in one pool of a move's target member, in bytes.

@@ -13,6 +13,7 @@ pub mod marks;
 pub mod moves;
 pub mod network;
 mod nics;
+pub mod port_owner;
 pub mod replica;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -48,6 +48,9 @@ impl Script {
     pub const LOAD_RULES: Self = Self(include_str!("hook/load_rules.sh"));
     pub const TRY_RULES: Self = Self(include_str!("hook/try_rules.sh"));
     pub const OWN_RULES: Self = Self(include_str!("hook/own_rules.sh"));
+    pub const FIND_PORTS: Self = Self(include_str!("hook/find_ports.sh"));
+    pub const BUILD_PORT_RULES: Self = Self(include_str!("hook/build_port_rules.sh"));
+    pub const CLOSE_PORTS: Self = Self(include_str!("hook/close_ports.sh"));
     pub const FIND_IPTABLES: Self = Self(include_str!("hook/find_iptables.sh"));
     pub const OPEN_DOCKER: Self = Self(include_str!("hook/open_docker.sh"));
     pub const CLOSE_DOCKER: Self = Self(include_str!("hook/close_docker.sh"));
@@ -77,6 +80,7 @@ impl Mark {
     pub const PRIVATE: Self = Self("homelab-private");
     pub const HAIRPIN: Self = Self("homelab-hairpin");
     pub const DOCKER: Self = Self("homelab-docker");
+    pub const PORTS: Self = Self("homelab-ports");
 
     /// Returns the words after the mark; `None` if `line` is not a hook with this mark.
     pub fn words(self, line: &str) -> Option<impl Iterator<Item = &str>> {

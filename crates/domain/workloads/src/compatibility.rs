@@ -16,16 +16,17 @@ pub const OLDEST_AGENT: &str = "0.4.0";
 /// The first version that reads `health.is_implied` and `health.is_time_declared`.
 pub const HEALTH_FLAGS: &str = "0.5.0";
 
-/// The first version that reads `workload.extra_hosts`, `workload.groups` and `workload.tty`.
-const PROCESS_SETTINGS: &str = "0.5.0";
+/// The first version that reads `reaches_all_ports`, `workload.extra_hosts`, `workload.groups` and `workload.tty`.
+const NEW_SETTINGS: &str = "0.5.0";
 
 /// Returns the first version that reads all that the user has declared in `spec`.
 pub fn needed_by(spec: &AppSpec) -> &'static str {
     let process = &spec.workload.process;
-    if process.extra_hosts.is_empty() && process.groups.is_empty() && !process.tty {
-        OLDEST_AGENT
+    let has_lists = !(process.extra_hosts.is_empty() && process.groups.is_empty());
+    if has_lists || process.tty || spec.networking.reaches_all_ports {
+        NEW_SETTINGS
     } else {
-        PROCESS_SETTINGS
+        OLDEST_AGENT
     }
 }
 

@@ -8,6 +8,7 @@ pub mod hairpin;
 pub mod hook_runner;
 pub mod hosts_file;
 pub mod names;
+pub mod ports;
 pub mod probe;
 pub mod shared;
 pub mod tunnels;

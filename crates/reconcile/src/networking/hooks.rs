@@ -5,7 +5,7 @@ use core::time::Duration;
 use domain_spec::app::Kind;
 use domain_spec::hook::Hook;
 use domain_workloads::networking::tunnels::{self, Tunnels};
-use domain_workloads::networking::{hairpin, hook_runner};
+use domain_workloads::networking::{hairpin, hook_runner, ports};
 use domain_workloads::render::Rendered;
 use incus::instance::{self, InstancePost, Source};
 use tokio::time::sleep;
@@ -37,6 +37,7 @@ pub async fn reload(context: &Context, member: &Option<String>) -> Result<(), Er
     let hooks = Vec::from_iter(
         hairpin::hook(&bridges)
             .into_iter()
+            .chain(ports::hook_of_member(member, &facts))
             .chain(tunnels.map(|one| one.hook())),
     );
     if hooks.is_empty() || facts.forbids_low_level() {

@@ -6,7 +6,9 @@ use crate::error::Error;
 use crate::observe;
 use domain_fleet::facts::{ClusterInstance, Facts, Pool, ServerInfo};
 use domain_fleet::observation::network::Bridge;
+use domain_fleet::observation::port_owner::PortOwner;
 use domain_spec::app::device::Devices;
+use domain_spec::app::device::is_true;
 use incus::{cluster, instance, network, profile, project, storage};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -87,6 +89,7 @@ async fn read_facts(cluster: &Cluster) -> Result<Facts, Error> {
             .filter(|one| one.is_managed_bridge() && Bridge::read(&one.config).is_some())
             .map(|one| one.name.clone())
             .collect(),
+        routed_bridges: networks.iter().flat_map(routed_families).collect(),
         ipv4_only_bridges: networks
             .iter()
             .filter(is_ipv4_only)
@@ -165,6 +168,17 @@ async fn groups(cluster: &Cluster) -> Result<Option<BTreeSet<String>>, Error> {
     Ok(Some(groups.into_iter().map(|group| group.name).collect()))
 }
 
+/// Returns the name of a managed bridge with each IP version for which it has a subnet without NAT.
+fn routed_families(network: &network::Network) -> impl Iterator<Item = (String, &'static str)> {
+    let is_routed = |family: &&str| {
+        let value = |key| network.config.get(&format!("{family}.{key}"));
+        value("address").is_some_and(|address| address.contains('/'))
+            && !value("nat").is_some_and(|text| is_true(text))
+    };
+    let families = ["ipv4", "ipv6"].into_iter().filter(is_routed);
+    families.map(|family| (network.name.clone(), family))
+}
+
 /// Returns `facts` with a fresh list of instances. The other facts are reused, because Incus takes ten times as long to
 /// return them.
 pub(crate) async fn with_current_instances(
@@ -188,6 +202,7 @@ async fn instances(cluster: &Cluster) -> Result<Vec<ClusterInstance>, Error> {
         is_stopped: one.status == "Stopped",
         devices: devices(&one),
         limits: limits_of(&one),
+        port_owner: one.config.as_ref().and_then(PortOwner::of),
         // A standalone server reports the location "none".
         member: Some(one.location).filter(|place| !place.is_empty() && place != "none"),
         name: one.name,

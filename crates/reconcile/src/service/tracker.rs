@@ -278,7 +278,12 @@ impl Tracker {
             let detour = detour::choose(spec, workload, observation, facts, service_state);
             self.detours.extend(detour.map(|one| (listen.member, one)));
         }
-        self.run(workload).is_route_tested = true;
+        // An agent closes the ports of a workload without the hook after its start, which ends a route from the LAN.
+        let owner = observation
+            .nics
+            .get(&workload.name)
+            .and_then(|nics| nics.port_owner.as_ref());
+        self.run(workload).is_route_tested = lacks_route || owner.is_some_and(|one| one.has_hook);
         Ok(())
     }
 }

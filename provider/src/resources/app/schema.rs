@@ -17,7 +17,7 @@ pub(in crate::resources) fn schema() -> Schema {
         "Manages an app: one or more Incus instances (workloads) that run the same image, with health-checked \
          upgrades.\n\nChanging the image, the workload, a file without `reload` or the health check starts a rollout, which creates \
          a new generation of workloads. So does a change of `volumes`, `mounts`, `placement.group`, `live_migration`, \
-         `stack`, `private_networks`, `lan`, `network_of`, `alloy`, `primary`, `socket` or a secrets version. The new generation is promoted once it has stayed healthy for \
+         `stack`, `private_networks`, `lan`, `network_of`, `reaches_all_ports`, `alloy`, `primary`, `socket` or a secrets version. The new generation is promoted once it has stayed healthy for \
          long enough; see `min_healthy_time`. If it fails, the app stays on the old generation. `tofu plan` lists \
          the steps in `rollout_steps`.\n\nIf larger volumes are your only change, the provider resizes them and \
          the workloads keep running, without a new generation or a restart. An app with `root_disk.keep` changes in place instead.",

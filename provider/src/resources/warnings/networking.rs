@@ -106,12 +106,8 @@ async fn in_cluster(
     let is_private = !config.attr("type").is_null()
         && config.attr("service").is_null()
         && networking.lan.is_none();
-    let is_isolated = session
-        .stacks
-        .is_isolated(config)
-        .unwrap_or_else(|| fleet.is_isolated(app.stack.as_deref()));
     if is_private
-        && !is_isolated
+        && app.stack.is_none()
         && !networking.private_networks.is_empty()
         && before.networking.private_networks.is_empty()
     {

@@ -3,6 +3,7 @@
 //! The Incus API can't list the rules, so [`probe`] sends a packet and infers their state from the reply.
 
 pub mod docker;
+pub mod ports;
 pub mod probe;
 pub mod reload;
 pub mod report;

@@ -15,6 +15,7 @@ use domain_spec::value::mac::Mac;
 
 use crate::observation::attachment::Attachment;
 use crate::observation::marks;
+use crate::observation::port_owner::PortOwner;
 
 /// The names and MAC addresses that identify an instance's NICs from inside the guest.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -44,6 +45,8 @@ pub struct Nics {
     pub loads_hairpin: bool,
     /// Whether each start of the instance opens Docker's firewall.
     pub opens_docker: bool,
+    /// `None` if the instance is no workload.
+    pub port_owner: Option<PortOwner>,
 }
 
 /// A NIC that may be attached to a bridge.
@@ -118,6 +121,7 @@ impl Nics {
             attachment: Attachment::of(config),
             loads_hairpin: has_hook(Mark::HAIRPIN),
             opens_docker: has_hook(Mark::DOCKER),
+            port_owner: PortOwner::of(config),
             ..Self::default()
         };
         for (device, settings) in devices {

@@ -36,3 +36,5 @@ pub const ADOPTED: &str = "user.homelab-ops.adopted";
 pub const RESCUE_OF: &str = "user.homelab-ops.rescue-of";
 /// On a rescue instance that only keeps edited files until the next workload has them: its former place and generation.
 pub const EDITS_OF: &str = "user.homelab-ops.edits-of";
+/// Marks a workload that may connect to the unpublished ports of all stacks on its member.
+pub const REACHES_ALL_PORTS: &str = "user.homelab-ops.reaches-all-ports";

@@ -49,6 +49,9 @@ pub struct Networking {
     /// The app of the same stack whose network this app uses.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub network_of: Option<String>,
+    /// Whether the app may connect to the unpublished ports of all stacks on its member.
+    #[serde(skip_serializing_if = "core::ops::Not::not")]
+    pub reaches_all_ports: bool,
 }
 
 /// A card on the LAN.
@@ -139,6 +142,7 @@ impl Networking {
                 ..lan
             }),
             network_of: self.network_of.clone(),
+            reaches_all_ports: self.reaches_all_ports,
         }
     }
 }

@@ -210,7 +210,7 @@ pub fn open_card_warning(app: &str) -> Issue {
         attribute("private_networks"),
         "Apps of a private network can still be reached at their first card",
         format!(
-            "Each workload on its member reaches all ports of app {app}. To close that card, put the app into a `homelab_stack` with `isolated = true`."
+            "Each workload on its member reaches all ports of app {app}. To close that card, put the app into a `homelab_stack`."
         ),
     )
 }

@@ -31,8 +31,8 @@ pub fn closing() -> Hook {
         .run(Script::CLOSE_DOCKER)
 }
 
-/// Whether the shell and iptables take `name` for one interface, and not for a pattern.
-fn is_plain(name: &str) -> bool {
+/// Whether the shell, iptables and nft take `name` for one interface, and not for a pattern.
+pub(super) fn is_plain(name: &str) -> bool {
     name.chars()
         .all(|letter| letter.is_ascii_alphanumeric() || "._-".contains(letter))
 }

@@ -73,7 +73,7 @@ pub fn file(
     // A DHCP address is unknown before the start. Fall back to 0.0.0.0, which a program can at least listen on and
     // connect to.
     let address = match &spec.networking {
-        networking if networking.is_default() => {
+        networking if !networking.adds_cards() && networking.network_of.is_none() => {
             fixed.or((!is_in_dns).then_some(Ipv4Addr::UNSPECIFIED))
         }
         Networking {

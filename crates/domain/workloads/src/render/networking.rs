@@ -8,11 +8,11 @@ use domain_fleet::observation::attachment::Attachment;
 use domain_spec::app::device::Devices;
 use domain_spec::app::networking::STACK_INTERFACE;
 use domain_spec::app::oci::raw_lxc;
-use domain_spec::app::{AppSpec, AppType, Kind};
+use domain_spec::app::{AppSpec, AppType, Kind, key};
 use domain_spec::hook::{Event, Hook, Script};
 
 use super::{Rendered, Target, autostart, hosts};
-use crate::networking::{docker, hairpin};
+use crate::networking::{docker, hairpin, ports};
 
 /// The `raw.lxc` lines of an app with `network_of`. Only the app that owns the network namespace may mount its sysfs,
 /// set its sysctls and run DHCP. An empty value clears what Incus has set.
@@ -104,5 +104,34 @@ pub(super) fn open_docker(rendered: &mut Rendered, spec: &AppSpec, target: &Targ
     if has_hooks(spec, target) && !networks.is_empty() {
         let hook = docker::opening(&networks, &target.dhcp_bridges);
         rendered.append_raw_lxc(target, &hook.to_string());
+    }
+}
+
+/// Makes the unpublished ports private. Call it once the workload has all its cards.
+pub(super) fn close_ports(rendered: &mut Rendered, spec: &AppSpec, name: &str, target: &Target) {
+    let (stack, reaches_all) = (spec.stack.as_deref(), spec.networking.reaches_all_ports);
+    if reaches_all {
+        let key = key::REACHES_ALL_PORTS.to_owned();
+        rendered.config.insert(key, "true".to_owned());
+    }
+    let cards = cards(rendered, target);
+    let links = |devices| ports::closed_links(devices, &target.dhcp_bridges);
+    let bridges = |devices| BTreeSet::from_iter(links(devices).map(|link| link.network));
+    let closed = bridges(&cards);
+    if has_hooks(spec, target) && !closed.is_empty() {
+        let group = ports::group(&target.project, stack, reaches_all);
+        let declared = &bridges(&target.profile_devices) | &bridges(&spec.workload.devices);
+        let hook = target
+            .port_rules
+            .clone()
+            .hook_of_container(&closed, declared, group);
+        rendered.append_raw_lxc(target, &hook.to_string());
+    } else if let Some(stack) = stack.filter(|_| spec.workload.kind == Kind::Vm) {
+        for Link { device, .. } in links(&cards) {
+            let mut card = cards[&device].clone();
+            card.entry("host_name".to_owned())
+                .or_insert_with(|| ports::tap_name(&target.project, stack, name, &device));
+            rendered.devices.insert(device, card);
+        }
     }
 }

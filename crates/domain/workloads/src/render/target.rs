@@ -8,6 +8,7 @@ use domain_spec::app::oci::raw_lxc;
 use domain_spec::app::{AppSpec, Extension};
 
 use super::Rendered;
+use crate::networking::ports::PortRules;
 
 /// The Incus server and project in which a workload is created.
 #[derive(Debug, Clone, Default)]
@@ -27,6 +28,7 @@ pub struct Target {
     pub ipv4_only_bridges: BTreeSet<String>,
     /// The managed bridges that hand out IPv4 addresses.
     pub dhcp_bridges: BTreeSet<String>,
+    pub port_rules: PortRules,
 }
 
 impl Target {
@@ -43,6 +45,7 @@ impl Target {
                 .flatten()
                 .collect(),
             dhcp_bridges: facts.dhcp_bridges.clone(),
+            port_rules: PortRules::of_stack(spec.stack.as_deref(), facts),
             profile_devices: devices_of_profiles(spec, &facts.profiles),
             ipv4_only_bridges: facts.ipv4_only_bridges.clone(),
         }

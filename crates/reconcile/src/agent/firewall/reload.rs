@@ -40,7 +40,7 @@ pub async fn set_hook(
     .await
 }
 
-/// Reloads the nftables tables for private networks and for hairpin connections.
+/// Reloads the nftables tables for private networks, unpublished ports and hairpin connections.
 pub async fn tables(cluster: &Cluster, own: &Workload) -> Result<(), Error> {
     hooks::reload(&context(cluster), &own.member).await
 }

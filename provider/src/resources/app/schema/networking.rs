@@ -4,7 +4,7 @@ use tfplugin::{Attribute, Type};
 
 use crate::given::validate_no_nulls;
 
-pub(super) fn attributes() -> [Attribute; 4] {
+pub(super) fn attributes() -> [Attribute; 5] {
     [
         list("private_networks").describe(
             "The names of up to 32 [private networks](../reference/networking.md#private-networks). Their apps reach all ports of \
@@ -18,6 +18,10 @@ pub(super) fn attributes() -> [Attribute; 4] {
             "The name of an exclusive app of the same stack [whose network this app uses](../guides/networking.md#send-an-app-through-a-vpn), \
              such as a VPN client. This app then has no card. It stops before that app, and starts once that app is healthy. \
              After a boot, only the agent or an apply starts it.",
+        ),
+        Attribute::bool("reaches_all_ports").optional().describe(
+            "Whether this app may connect to [the unpublished ports](../reference/networking.md#who-can-connect) of all stacks \
+             on its member, except isolated ones. Prefer `private_networks`, which also work between members.",
         ),
     ]
 }

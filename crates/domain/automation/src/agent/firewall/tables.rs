@@ -6,7 +6,7 @@
 use core::time::Duration;
 use std::collections::BTreeSet;
 
-use domain_fleet::observation::Status;
+use domain_fleet::observation::{Nics, Status};
 use domain_fleet::view::FleetView;
 use domain_workloads::networking::{hairpin, tunnels};
 
@@ -30,7 +30,15 @@ pub fn probe_ports(view: &FleetView<'_>, member: &Option<String>) -> BTreeSet<u1
                 state.rules().next().is_some()
                     && !state.is_on_own_bridge(observation, &workload.name)
             });
-            if has_service || nics.is_some_and(|nics| nics.loads_hairpin) {
+            // The rules for unpublished ports are loaded together with that table.
+            let has_card = |nics: &Nics| {
+                nics.loads_hairpin
+                    || nics
+                        .port_owner
+                        .as_ref()
+                        .is_some_and(|one| one.stack.is_some())
+            };
+            if has_service || nics.is_some_and(has_card) {
                 ports.insert(hairpin::PROBE_PORT);
             }
         }

@@ -32,6 +32,7 @@ pub struct DeclaredNetworking {
     pub private_aliases: Given<BTreeMap<String, GivenList>>,
     pub lan: Given<DeclaredLan>,
     pub network_of: Given<String>,
+    pub reaches_all_ports: Given<bool>,
 }
 
 impl Declared {
@@ -74,6 +75,7 @@ pub(super) fn read(declared: &Declared, issues: &mut Vec<Issue>) -> Option<Netwo
         private_aliases: aliases?.unwrap_or_default(),
         lan: lan?,
         network_of: network_of?,
+        reaches_all_ports: given.reaches_all_ports.optional(|is_on| Some(*is_on))? == Some(true),
     })
 }
 
@@ -240,6 +242,19 @@ pub(super) fn check(
                 ),
                 reserved,
             ],
+        );
+    }
+    if given.reaches_all_ports.known() == Some(&true) {
+        let lacks_card = given.network_of.known().is_some()
+            || given.lan.known().is_some()
+                && !declared.stack.is_set()
+                && !declared.stack.is_unknown();
+        refuse(
+            "reaches_all_ports",
+            &[(
+                lacks_card,
+                "The app has no card of its own on the member's bridge. Remove `reaches_all_ports`.",
+            )],
         );
     }
     if given.network_of.known().is_some() {

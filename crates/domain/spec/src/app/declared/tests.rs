@@ -289,6 +289,7 @@ fn unknown_values_cause_no_issues() {
     let unknown = Declared {
         root_disk: Given::Unknown,
         networking: DeclaredNetworking {
+            reaches_all_ports: Given::Unknown,
             private_networks: Given::Unknown,
             private_aliases: Given::Unknown,
             lan: Given::Unknown,

@@ -21,6 +21,7 @@ use domain_spec::app::place::Place;
 use domain_spec::app::root_disk::ROOT_DISK;
 use domain_spec::app::{AppSpec, Extension, KEY_PREFIX, Replicas, key};
 use domain_spec::bridge_name;
+use domain_spec::hook::Mark;
 use domain_spec::service::stable_hash;
 use domain_workloads::render::root::is_root;
 use domain_workloads::render::{RenderContext, Rendered, Target, render, root_disk};
@@ -224,6 +225,10 @@ impl Sandbox<'_> {
         rendered
             .config
             .retain(|key, _| !key.starts_with(KEY_PREFIX));
+        // The container that checks the copies is in no stack. Nothing else is on their bridge.
+        if let Some(lines) = rendered.config.get_mut(raw_lxc::KEY) {
+            *lines = Mark::PORTS.replace(lines, None);
+        }
         rendered.config.extend(config([
             (Scratch::KEY, &copy.id),
             ("boot.autostart", "false"),

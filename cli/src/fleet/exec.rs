@@ -7,6 +7,7 @@ use std::process::ExitCode;
 
 use clap::Args;
 
+use domain_spec::app::oci::launcher;
 use incus::exec::{Control, Streams, exec_attached};
 use incus::instance::Command;
 use reconcile::snapshot;
@@ -66,14 +67,16 @@ pub(super) async fn run(exec: Exec) -> Result<ExitCode> {
             })
         })
     };
-    let (user, group) = match exec.user {
-        Some(chosen) => chosen,
-        None => (id("oci.uid")?, id("oci.gid")?),
+    let prefix = launcher::prefix_for_groups(&config);
+    let (prefix, (user, group)) = match exec.user {
+        Some(chosen) => (Vec::new(), chosen),
+        None if prefix.is_empty() => (prefix, (id("oci.uid")?, id("oci.gid")?)),
+        None => (prefix, (0, 0)),
     };
     let window = terminal::size();
     let term = env::var("TERM").ok().filter(|_| window.is_some());
     let command = Command {
-        command: exec.command,
+        command: [prefix, exec.command].concat(),
         environment: BTreeMap::from_iter(term.map(|term| ("TERM".to_owned(), term))),
         // Incus applies `oci.cwd` only to the container's first process, so pass it explicitly.
         folder: config.get("oci.cwd").cloned().unwrap_or_default(),

@@ -1,11 +1,11 @@
 //! Replaces itself with the program of an OCI container, after it has undone what LXC and Incus do unlike Docker.
 //!
 //! ```text
-//! homelab-launcher [--tty] [--unset=NAME]… [--default=NAME]… -- PROGRAM [ARGUMENT]…
+//! homelab-launcher [--tty] [--unset=NAME]… [--default=NAME]… [--ids=IDS] -- PROGRAM [ARGUMENT]…
 //! ```
 //!
 //! `--tty` keeps the console as the input. `--default` sets a missing variable to the empty text.
-//! With the variable `HOMELAB_IDS=UID,GID[,GROUP]…`, the launcher must start as root, and takes these ids.
+//! With `--ids=UID,GID[,GROUP]…`, or that value in `HOMELAB_IDS`, the launcher must start as root, and takes these ids.
 
 use std::env;
 use std::error::Error;
@@ -37,7 +37,10 @@ fn main() -> ExitCode {
         };
     }
 
-    if let Ok(ids) = env::var(IDS)
+    let given = options
+        .iter()
+        .find_map(|option| option.to_str()?.strip_prefix("--ids="));
+    if let Some(ids) = given.map(str::to_owned).or(env::var(IDS).ok())
         && let Err(error) = change_user(&ids)
     {
         eprintln!("The process can't get the user and the groups {ids}: {error}.");
@@ -71,8 +74,8 @@ fn change_user(ids: &str) -> Result<(), Box<dyn Error>> {
     let [uid, gid, ref groups @ ..] = ids[..] else {
         return Err("expected a uid and a gid".into());
     };
-    // Programs such as nginx open `/dev/stdout` again.
-    fchown(io::stdout(), Some(uid), None)?;
+    // Programs such as nginx open `/dev/stdout` again. The output of a check may be a file of the member instead.
+    let _ = fchown(io::stdout(), Some(uid), None);
     set_thread_groups(&Vec::from_iter(groups.iter().copied().map(Gid::from_raw)))?;
     set_thread_gid(Gid::from_raw(gid))?;
     Ok(set_thread_uid(Uid::from_raw(uid))?)

@@ -69,16 +69,23 @@ pub(super) fn launcher(context: &Context) -> Result<()> {
 echo $$ $(id -G) $(printenv TERM || echo none) $(ls /.dockerenv) >>/data/seen; exec sleep 9999";
     let workload = r#"user = "1000:1001", groups = ["44"], stop_grace_period = "1s""#;
     let health = r#"health = { min_healthy_time = "1s", healthy_deadline = "60s",
-        check = { exec = { command = ["sh", "-c", "grep -q docker /data/seen && id -u >/data/check"] } } }"#;
+        check = { exec = { command = ["sh", "-c", "grep -q docker /data/seen && id -G >/data/check"] } } }"#;
     let web = app("web", script, workload, health);
     site.deploy(&web)?;
-    let expected = "secret\n1 1001 44 none /.dockerenv\n1000";
+    let expected = "secret\n1 1001 44 none /.dockerenv\n1001 44";
     expect_output(
         &site.observer,
         "web-g0",
         "cat /data/seen /data/check",
         expected,
     )?;
+
+    let incus = endpoint(site.observer.socket());
+    let printed = site.ctl(&format!("exec --endpoint {incus} web -- sh -c id"))?;
+    ensure!(
+        printed.contains("uid=1000") && printed.contains("44"),
+        "{printed}"
+    );
 
     let misspelled = job("typo", "", "", "").replace("/bin/sh", "ngnix");
     site.declare(&(web + &misspelled))?

@@ -5,7 +5,6 @@ mod supervised;
 use core::time::Duration;
 
 use domain_fleet::observation::Probe;
-use domain_spec::app::Owner;
 use domain_spec::app::secret::{Secrets, redact};
 use incus::exec::{ExecOutcome, exec_recorded};
 use incus::instance;
@@ -87,7 +86,7 @@ async fn run(
 }
 
 fn in_workload(target: &ProbeTarget, command: Vec<String>) -> instance::Command {
-    let (user, group) = target.exec.user.unwrap_or(Owner::ROOT).ids();
+    let (command, (user, group)) = target.exec.run_as.command(command);
     instance::Command {
         command,
         folder: target.exec.working_dir.clone(),

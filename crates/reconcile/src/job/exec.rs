@@ -5,7 +5,7 @@ use core::time::Duration;
 use domain_fleet::job::exec::{self, MARK, Progress, SHELL};
 use domain_fleet::job::record::{Outcome, Run};
 use domain_spec::app::Owner;
-use domain_spec::app::oci::Container;
+use domain_spec::app::oci::{Container, RunAs};
 use domain_spec::job::Exec;
 use incus::exec::exec_recorded;
 use incus::exec::recorded::{self, Stream};
@@ -40,10 +40,12 @@ async fn command(
     };
     let instance = retry_transient(get).await?;
     let container = Container::of(&instance.expanded_config.unwrap_or_default(), "");
-    let user = user.or(container.as_ref().map(|one| one.user));
-    let (user, group) = user.unwrap_or(Owner::ROOT).ids();
+    let run_as = user
+        .map(RunAs::from)
+        .or(container.as_ref().map(Container::as_program));
+    let (command, (user, group)) = run_as.unwrap_or_default().command(words);
     Ok(Command {
-        command: words,
+        command,
         folder: container.map(|one| one.working_dir).unwrap_or_default(),
         user,
         group,

@@ -10,7 +10,7 @@ mod model;
 pub mod raw_lxc;
 pub mod user;
 
-pub use container::Container;
+pub use container::{Container, RunAs};
 pub use health::ExecOptions;
 pub use model::ProcessModel;
 pub use user::{IdentityError, User, UserName};

@@ -18,6 +18,35 @@ pub struct Container {
     pub logs_exit: bool,
     #[serde(default)]
     pub has_launcher: bool,
+    /// See [`launcher::prefix_for_groups`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    prefix_for_groups: Vec<String>,
+}
+
+/// Who runs a command in a workload. The default is root.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct RunAs {
+    user: Option<Owner>,
+    prefix: Vec<String>,
+}
+
+impl From<Owner> for RunAs {
+    fn from(user: Owner) -> Self {
+        Self {
+            user: Some(user),
+            prefix: Vec::new(),
+        }
+    }
+}
+
+impl RunAs {
+    /// Returns the command line, and the uid and the gid with which Incus starts it.
+    pub fn command(&self, words: Vec<String>) -> (Vec<String>, (u32, u32)) {
+        (
+            [self.prefix.clone(), words].concat(),
+            self.user.unwrap_or(Owner::ROOT).ids(),
+        )
+    }
 }
 
 impl Container {
@@ -46,6 +75,14 @@ impl Container {
             working_dir: config.get("oci.cwd").cloned().unwrap_or_default(),
             logs_exit: raw(raw_lxc::LOG_LEVEL).is_some(),
             has_launcher: launcher::is_in(config),
+            prefix_for_groups: launcher::prefix_for_groups(config),
         })
+    }
+
+    /// Returns how a further command gets the user and the groups of the program.
+    pub fn as_program(&self) -> RunAs {
+        let prefix = self.prefix_for_groups.clone();
+        let user = Some(self.user).filter(|_| prefix.is_empty());
+        RunAs { user, prefix }
     }
 }

@@ -1,8 +1,8 @@
 //! Runs the HEALTHCHECK of an image as an `exec` check.
 
-use super::Container;
 use super::init::Init;
-use crate::app::{AppSpec, Check, Owner};
+use super::{Container, RunAs};
+use crate::app::{AppSpec, Check};
 use crate::value::issue::{Issue, Step};
 
 /// How a health command runs in a workload.
@@ -10,8 +10,7 @@ use crate::value::issue::{Issue, Step};
 pub struct ExecOptions {
     /// Empty for root's home.
     pub working_dir: String,
-    /// `None` means root.
-    pub user: Option<Owner>,
+    pub run_as: RunAs,
     /// Whether PID 1 is the app's program, which may not reap orphaned processes and so leave zombies.
     pub lacks_reaper: bool,
 }
@@ -63,8 +62,11 @@ impl AppSpec {
     pub fn exec_options(&self, container: Option<&Container>) -> ExecOptions {
         container.map_or_else(ExecOptions::default, |container| ExecOptions {
             working_dir: container.working_dir.clone(),
-            user: (container.has_launcher || self.health.check == Check::Image {})
-                .then_some(container.user),
+            run_as: if container.has_launcher || self.health.check == (Check::Image {}) {
+                container.as_program()
+            } else {
+                RunAs::default()
+            },
             lacks_reaper: container.init == Init::Program,
         })
     }

@@ -11,6 +11,8 @@ pub const PATH: &str = "/.homelab-launcher";
 /// The empty file by which programs such as Sonarr and Home Assistant know that they run in a container.
 pub const DOCKER_MARK: &str = "/.dockerenv";
 
+const IDS_LINE: &str = "lxc.environment = HOMELAB_IDS=";
+
 /// Returns the command line that starts `arguments` through the launcher. `keys` are the config keys of the workload and
 /// of its profiles.
 pub fn command<'a>(
@@ -68,7 +70,23 @@ pub fn has_capabilities(text: &str) -> bool {
 /// supplementary groups.
 pub(super) fn changing_user(ids: &[String]) -> String {
     let ids = ids.join(",");
-    format!("lxc.init.uid = 0\nlxc.init.gid = 0\nlxc.environment = HOMELAB_IDS={ids}")
+    format!("lxc.init.uid = 0\nlxc.init.gid = 0\n{IDS_LINE}{ids}")
+}
+
+/// Returns the words before a further command in the container that give it the supplementary groups of the program.
+/// Incus can set only a uid and a gid, so the command starts as root. Empty if the program has no such groups.
+pub fn prefix_for_groups(config: &Config) -> Vec<String> {
+    let text = config.get(raw_lxc::KEY).map_or("", String::as_str);
+    let Some(ids) = text.lines().find_map(|line| line.strip_prefix(IDS_LINE)) else {
+        return Vec::new();
+    };
+    // Incus gives a command of root these variables, unless the instance has them.
+    let of_root = ["HOME", "USER"].into_iter();
+    let unset = of_root.filter(|name| !config.contains_key(&format!("environment.{name}")));
+    let mut words = vec![PATH.to_owned(), "--tty".to_owned(), format!("--ids={ids}")];
+    words.extend(unset.map(|name| format!("--unset={name}")));
+    words.push("--".to_owned());
+    words
 }
 
 /// Whether the launcher, or a shell, ends with this code if a program is missing or not executable.

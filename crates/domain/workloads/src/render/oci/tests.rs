@@ -7,9 +7,9 @@ mod launcher;
 
 use domain_fleet::observation::{Observation, Workload};
 use domain_spec::app::oci::init::{Init, guard_next_start};
-use domain_spec::app::oci::{Config, Container, ProcessModel, raw_lxc};
+use domain_spec::app::oci::{Config, Container, ProcessModel, RunAs, raw_lxc};
 use domain_spec::app::place::Place;
-use domain_spec::app::{AppSpec, AppType, Check, Replicas, Volume};
+use domain_spec::app::{AppSpec, AppType, Check, Owner, Replicas, Volume};
 use domain_spec::image::{Healthcheck, ImageConfig};
 
 use crate::preflight::process;
@@ -227,9 +227,15 @@ fn an_app_without_a_check_gets_that_of_its_image_with_its_next_generation() {
 fn the_check_of_the_image_runs_as_its_user_and_must_exist() {
     let container = Container::of(&config([("oci.entrypoint", "x"), ("oci.uid", "7")]), "");
     let mut spec = app("redis", ProcessModel::Docker);
-    assert_eq!(spec.exec_options(container.as_ref()).user, None);
+    assert_eq!(
+        spec.exec_options(container.as_ref()).run_as,
+        RunAs::default()
+    );
     spec.health.check = Check::Image {};
-    assert_eq!(spec.exec_options(container.as_ref()).user, "7".parse().ok());
+    assert_eq!(
+        spec.exec_options(container.as_ref()).run_as,
+        RunAs::from("7".parse::<Owner>().expect("a user"))
+    );
     for (test, shell, expected) in [
         ("CMD ping -q", "", Some("ping -q")),
         ("CMD-SHELL 'a || b'", "", Some("/bin/sh -c 'a || b'")),

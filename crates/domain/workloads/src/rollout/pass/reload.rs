@@ -3,7 +3,7 @@
 
 use domain_fleet::observation::Workload;
 use domain_fleet::store::rollout_record::FailureRecord;
-use domain_spec::app::oci::ExecOptions;
+use domain_spec::app::oci::{ExecOptions, RunAs};
 use domain_spec::app::place::Place;
 use domain_spec::app::reload::{ChangedFile, UNKNOWN_HASHES};
 
@@ -83,7 +83,7 @@ impl<'a> Pass<'a> {
             description: workload.description.clone(),
             files,
             exec: ExecOptions {
-                user: None,
+                run_as: RunAs::default(),
                 ..self.spec.exec_options(container)
             },
             action,

@@ -74,7 +74,10 @@ fn a_declared_check_runs_as_the_user_once_the_workload_has_the_launcher() {
         (launched("/sbin/init"), Target::default(), None),
     ] {
         let options = spec.exec_options(Some(&container(&spec, target)));
-        assert_eq!(options.user.map(|user| user.uid), expected);
+        assert_eq!(
+            options.run_as.command(Vec::new()).1.0,
+            expected.unwrap_or(0)
+        );
     }
 }
 
@@ -140,4 +143,20 @@ fn an_existing_app_gets_the_launcher_only_with_its_next_generation() {
     assert_eq!(choose(&spec), Ok(false));
     spec.workload.environment = config([("MODE", "new")]);
     assert_eq!(choose(&spec), Ok(true));
+}
+
+#[test]
+fn a_check_gets_the_supplementary_groups_through_the_launcher() {
+    let spec = launched("run");
+    let mut keys = rendered(&spec, Target::default());
+    let lines = format!("{}\nlxc.environment = HOMELAB_IDS=7,7,44", keys["raw.lxc"]);
+    keys.extend(config([
+        ("raw.lxc", &lines),
+        ("oci.entrypoint", "run"),
+        ("oci.uid", "7"),
+        ("environment.HOME", "/"),
+    ]));
+    let options = spec.exec_options(Container::of(&keys, "").as_ref());
+    let expected = words("/.homelab-launcher --tty --ids=7,7,44 --unset=USER -- id");
+    assert_eq!(options.run_as.command(words("id")), (expected, (0, 0)));
 }

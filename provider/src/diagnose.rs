@@ -266,7 +266,7 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
                 "The provider deleted the new workload. The app is on its previous generation, {serving}, and `homelabctl status` \
                  shows whether that is healthy. Correct the image, the \
                  workload or the health check, or undo your change. Then apply again. The apply looks up the image again. \
-                 Corrected or earlier secrets need a higher `secrets_wo_version`."
+                 If you change a secret for that, it needs a higher `secrets_wo_version`."
             ),
             (None, None) => format!(
                 "The provider deleted the new workload, and there is no previous generation to go back to. `homelabctl logs {name}` \

@@ -104,7 +104,7 @@ pub(crate) fn silent_endpoints(
     let first = silent.first()?;
     let mut advice = first.advice().to_string();
     if is_in_stack && first.is_refused {
-        advice.insert_str(0, "Ignore this if the port belongs to a new app with `network_of`, which starts after this one.\n\n");
+        advice.push_str("\n\nIgnore this if the port belongs to a new app with `network_of`, which starts after this one.");
     }
     Some(Diagnostic::warning(summary).detail(advice))
 }

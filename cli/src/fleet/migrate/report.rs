@@ -78,11 +78,20 @@ async fn apply_the_rest(migration: &Migration<'_>) -> Result<()> {
     }
 }
 
+/// Says what the user can do while a project is off.
+pub(super) fn slow_start(group: &Group) -> String {
+    let name = &group.projects[0].0;
+    format!(
+        "the new apps are not healthy yet, and get up to their `healthy_deadline` for that. `homelabctl status` shows what \
+         they wait for. To return to Docker now, press Ctrl-C, and run `homelabctl migrate --back {name}`"
+    )
+}
+
 fn advice(group: &Group) -> String {
     let (name, file) = (&group.projects[0].0, &group.projects[0].1.file);
     match group.phase() {
         Phase::Waiting => format!(
-            "It runs under Docker, and its new volumes stay. To try again, run the same command. {file} has its settings."
+            "It runs under Docker, and its new volumes stay. Correct the cause, for example in {file}, and run the same command again."
         ),
         Phase::Opening | Phase::Moved => format!(
             "Its new apps run, but may lack their ports. Correct the cause, and run the command again. Or run `homelabctl migrate --back {name}`."

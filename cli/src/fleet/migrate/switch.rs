@@ -1,6 +1,7 @@
 //! Takes one group of projects through its phases, to Incus or back to Docker.
 
-use std::time::Instant;
+use std::pin::pin;
+use std::time::{Duration, Instant};
 
 use domain_automation::migrate::{Group, OldContainer, Phase};
 use domain_workloads::power::Action;
@@ -8,13 +9,17 @@ use domain_workloads::power::sequence::Sequence;
 use reconcile::app::power::together;
 use reconcile::protection::moves::TIMEOUT;
 use reconcile::{clock, snapshot, store};
+use tokio::time::timeout;
 
 use super::preview::title;
-use super::{Migration, journal};
+use super::{Migration, journal, report};
 use crate::fleet::cp::Pass;
 use crate::fleet::tofu::SavedPlan;
 use crate::fleet::{Result, interruptible, text};
 use crate::progress;
+
+/// A start that takes longer gets a note.
+const USUAL_START: Duration = Duration::from_secs(60);
 
 pub(super) struct Switch<'a> {
     migration: &'a Migration<'a>,
@@ -118,7 +123,14 @@ impl<'a> Switch<'a> {
             Phase::Starting => {
                 self.check_copy_is_current().await?;
                 self.say("starting the new apps");
-                self.power(Action::Start).await?;
+                let mut start = pin!(self.power(Action::Start));
+                match timeout(USUAL_START, &mut start).await {
+                    Ok(started) => started?,
+                    Err(_) => {
+                        self.say(&report::slow_start(&self.group));
+                        start.await?;
+                    }
+                }
                 self.check_copy_is_current().await
             }
             Phase::Opening => {

@@ -32,20 +32,16 @@ impl Stack {
         if let Some(member) = self.member {
             body.set("member", member);
         }
-        let others = match self.addresses.as_deref() {
+        match self.addresses.as_deref() {
             Some([]) => {
                 body.set("isolated", true);
-                "Other apps need a private network for that."
             }
             Some(addresses) => {
-                body.set(
-                    "isolated",
-                    Expr::Code(addresses.join(" != null && ") + " != null"),
-                );
-                "Until you set the variables that `isolated` names, other instances and the LAN can reach them too."
+                let are_set = addresses.join(" != null && ") + " != null";
+                body.set("isolated", Expr::Code(are_set));
             }
-            None => "Unlike in Compose, other instances on that member can reach them too.",
-        };
+            None => {}
+        }
         for volume in &self.volumes {
             body.child("volumes").set(volume, Object::default());
         }
@@ -57,8 +53,8 @@ impl Stack {
             &["homelab_stack", &identifier(&self.name)],
             body,
         );
-        block.comments.push(format!(
-            "The apps run on one member and reach each other by name. {others}"
+        block.comments.push(String::from(
+            "The apps run on one member and reach each other by name. Other apps need a `service` or a private network."
         ));
         block
     }

@@ -120,7 +120,7 @@ pub(super) fn add(
             file.set("owner", owner);
         }
         match volume {
-            Some(volume) if file.get("secret").is_some() => context.report.warn(location, format!("{} is in no volume, because it has a secret. If the app shares it, or backups must have the app's edits, remove it from `files` and copy it into the volume {volume}.", one.target)),
+            Some(volume) if file.get("secret").is_some() => context.report.warn(location, format!("{} is in no volume, because it counts as a secret, by its content or its mode. If the app shares it, or backups must have the app's edits, remove it from `files` and copy it into the volume {volume}.", one.target)),
             Some(_) if !is_for_reading => {
                 file.set("write_once", true);
                 context.report.warn(location, "Your later edits of these files don't reach the app. Remove `write_once` from each file that only you edit.");

@@ -229,7 +229,14 @@ impl<'a> Pass<'a> {
         {
             return format!("it could not be started, because {cause}");
         }
+        let container = self.observation.containers.get(&candidate.name);
+        let may_need_tty = container.is_some_and(|one| one.has_launcher)
+            && !self.spec.workload.process.tty
+            && self.memory.steps.exit_code(&candidate.name) == Some(0.into());
         match output.map_or("", |output| output.trim()) {
+            "" if may_need_tty => format!(
+                "{why}; it printed nothing on its console. If it waits for input, as a shell does, set `workload.tty = true`"
+            ),
             "" => format!("{why}; it printed nothing on its console"),
             output => format!("{why}; its last output:\n{output}"),
         }

@@ -108,6 +108,23 @@ fn a_program_that_the_launcher_cannot_execute_gets_no_restart() {
     }
 }
 
+#[test]
+fn a_program_that_ends_silently_with_0_may_need_a_terminal() {
+    for (code, has_hint) in [(0, true), (1, false)] {
+        let (mut there, name) = (exited("0 g1 v2 stopped kept, trial 0 g1 2m"), "web-0-g1");
+        let container = there.observation.containers.get_mut(name);
+        container.expect("a container").has_launcher = true;
+        let steps = &mut there.memory.steps;
+        steps
+            .exit_codes
+            .insert(name.to_owned(), Some(ExitCode::from(code)));
+        steps.outputs.insert(name.to_owned(), String::new());
+        let failure = decide_on("v2 x1", &there).rollout_record.failure;
+        let error = failure.expect("a failure").error;
+        assert_eq!(error.contains("`workload.tty = true`"), has_hint, "{error}");
+    }
+}
+
 /// Fails the start that the rollout has decided on. If `started_at` is new, the container has run all the same.
 fn fail_start(there: &mut Fixture, started_at: &str) {
     let observe = |there: &mut Fixture| {

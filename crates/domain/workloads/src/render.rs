@@ -180,7 +180,7 @@ pub fn render(
         &render_context.target,
     );
     networking::open_docker(&mut rendered, spec, &render_context.target);
-    networking::close_ports(&mut rendered, spec, &name, &render_context.target);
+    networking::close_ports(&mut rendered, spec, &render_context.target);
     logs::render(&mut rendered, spec, place, generation, render_context);
     if let Some(group) = spec.group()
         && !render_context.forbids_volatile

@@ -78,7 +78,7 @@ rules() {
     for id in $stacks; do
         chain="$bridge s$id";
         printf "%s " "add chain $chain; flush chain $chain;
-            add rule $chain meta mark 0x68$id accept; add rule $chain iifname taps$id* accept; add rule $chain goto closed;
+            add rule $chain meta mark 0x68$id accept; add rule $chain goto closed;
             add element $bridge stacks { 0x68$id : goto s$id, 0x69$id : goto s$id };
             add element $bridge groups { 0x68$id : 0x68$id };";
     done;

@@ -23,9 +23,6 @@ use domain_spec::service::stable_hash;
 
 use super::docker::is_plain;
 
-/// The rules match this prefix.
-const TAP_PREFIX: &str = "taps";
-
 /// What the rules on a member must know.
 #[derive(Debug, Clone, Default)]
 pub struct PortRules {
@@ -68,13 +65,7 @@ impl PortRules {
         let owner = instance.port_owner.as_ref().filter(|owner| !owner.has_hook);
         if let Some(stack) = owner.and_then(|owner| owner.stack.as_ref()) {
             let id = stack_id(&facts.project, stack);
-            // A virtual machine keeps its MAC address in another stack, and nft can't change an entry of a map.
-            let has_tap = |link: &Link| {
-                let name = instance.devices[&link.device].get("host_name");
-                name.is_some_and(|name| name.starts_with(TAP_PREFIX))
-            };
-            let links =
-                closed_links(&instance.devices, &facts.dhcp_bridges).filter(|link| !has_tap(link));
+            let links = closed_links(&instance.devices, &facts.dhcp_bridges);
             self.peers
                 .extend(links.filter_map(|link| Some(format!("{}/{id}", link.hwaddr?))));
         }
@@ -159,12 +150,6 @@ pub(crate) fn group(project: &str, stack: Option<&str>, reaches_all_ports: bool)
         None => 0x6a,
     };
     kind << 24 | stack.map_or(0, |name| stack_number(project, name))
-}
-
-/// Returns the name of the member's end of a virtual machine's card. By that name the rules admit it to its stack.
-pub(crate) fn tap_name(project: &str, stack: &str, workload: &str, device: &str) -> String {
-    let own = stable_hash(&format!("{workload}/{device}")) >> 12;
-    format!("{TAP_PREFIX}{}{own:05x}", stack_id(project, stack))
 }
 
 fn stack_number(project: &str, stack: &str) -> u32 {

@@ -108,7 +108,7 @@ pub(super) fn open_docker(rendered: &mut Rendered, spec: &AppSpec, target: &Targ
 }
 
 /// Makes the unpublished ports private. Call it once the workload has all its cards.
-pub(super) fn close_ports(rendered: &mut Rendered, spec: &AppSpec, name: &str, target: &Target) {
+pub(super) fn close_ports(rendered: &mut Rendered, spec: &AppSpec, target: &Target) {
     let (stack, reaches_all) = (spec.stack.as_deref(), spec.networking.reaches_all_ports);
     if reaches_all {
         let key = key::REACHES_ALL_PORTS.to_owned();
@@ -126,12 +126,5 @@ pub(super) fn close_ports(rendered: &mut Rendered, spec: &AppSpec, name: &str, t
             .clone()
             .hook_of_container(&closed, declared, group);
         rendered.append_raw_lxc(target, &hook.to_string());
-    } else if let Some(stack) = stack.filter(|_| spec.workload.kind == Kind::Vm) {
-        for Link { device, .. } in links(&cards) {
-            let mut card = cards[&device].clone();
-            card.entry("host_name".to_owned())
-                .or_insert_with(|| ports::tap_name(&target.project, stack, name, &device));
-            rendered.devices.insert(device, card);
-        }
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use domain_fleet::observation::port_owner::PortOwner;
 use domain_spec::app::oci::raw_lxc;
 use domain_spec::app::place::Place;
-use domain_spec::app::{AppSpec, AppType, Kind, Replicas};
+use domain_spec::app::{AppSpec, AppType, Replicas};
 
 use super::*;
 use crate::render::{RenderContext, Rendered, Target, render};
@@ -118,15 +118,6 @@ fn a_card_on_the_lan_and_an_isolated_stack_stay_as_they_are() {
     });
     assert_eq!(hook(&on_lan), None);
     assert_eq!(hook(&rendered(|spec| spec.is_isolated = true)), None);
-}
-
-#[test]
-fn a_virtual_machine_belongs_to_its_stack_by_the_name_of_its_tap() {
-    let rendered = rendered(|spec| spec.workload.kind = Kind::Vm);
-    let name = &rendered.devices["eth0"]["host_name"];
-    let prefix = format!("taps{}", stack_id("default", "shop"));
-    assert!(name.starts_with(&prefix) && name.len() == 15, "{name}");
-    assert_eq!(hook(&rendered), None);
 }
 
 #[test]

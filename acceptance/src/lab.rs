@@ -45,7 +45,7 @@ use std::sync::{Mutex, PoisonError};
 use anyhow::{Context, Result, ensure};
 
 use crate::observer::Observer;
-use crate::process::Missing;
+use crate::process::{Missing, run, tool};
 
 pub use acme::Acme;
 pub use bridge::SocketForwarder;
@@ -222,6 +222,16 @@ impl Lab {
         self.observer()
             .request("PATCH", &format!("/1.0/networks/{NETWORK}"), Some(&nat))
             .map(drop)
+    }
+
+    /// Gives the operator a route to [`NETWORK`] through the first member, as any host of the LAN can add one.
+    pub(crate) fn route_operator_to_bridge(&self) -> Result<()> {
+        let bridge = self.observer().get(&format!("/1.0/networks/{NETWORK}"))?;
+        let gateway = bridge["config"]["ipv4.address"].as_str();
+        let subnet = gateway.context("no subnet")?.replace(".1/", ".0/");
+        let (lan, member) = (self.operator()?, self.first().address());
+        let route = ["-n", lan, "route", "add", &subnet, "via", member];
+        run(&mut tool("ip", &route)).map(drop)
     }
 
     /// Sets after how many seconds of silence Incus lists a member as offline.

@@ -17,7 +17,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "an_appliance_restarts_after_a_kernel_panic",
         proves: "A virtual machine without incus-agent passes its HTTP check. After a kernel panic, the agent restarts it \
-             with its root disk.",
+             with its root disk. The agent closes it to a LAN host with a route, also after that restart.",
         group: "vms",
         needs: &[Need::Incus7, Need::X86],
         seconds: 150,
@@ -97,14 +97,28 @@ fn appliance() -> String {
 
 /// Asks the guest's web server from its member.
 fn get(lab: &Lab, path: &str) -> Result<String> {
-    let (member, url) = (lab.first().namespace(), format!("http://{ADDRESS}{path}"));
-    let mut command = tool("ip", &["netns", "exec", member, "busybox", "timeout", "5"]);
+    get_from(lab.first().namespace(), path)
+}
+
+fn get_from(netns: &str, path: &str) -> Result<String> {
+    let url = format!("http://{ADDRESS}{path}");
+    let mut command = tool("ip", &["netns", "exec", netns, "busybox", "timeout", "5"]);
     run(command.args(["busybox", "wget", "-Y", "off", "-qO-", &url]))
 }
 
 fn restarts_after_panic(context: &Context) -> Result<()> {
     let lab = Lab::up_with_guests("panic", 1, &["box1"])?;
-    let site = Site::new(context, lab, &(quick_agent() + &appliance()))?;
+    lab.enable_nat()?;
+    lab.route_operator_to_bridge()?;
+    let site = Site::empty(context, lab)?;
+    let lan = site.lab.operator()?;
+    let is_closed = || Ok(get_from(lan, "/version").is_err());
+    site.deploy(&appliance())?;
+    get_from(lan, "/version").context("without an agent, the machine is open")?;
+    site.deploy(&(quick_agent() + &appliance()))?;
+    site.wait_until_settled()?;
+    site.until("the agent has closed the machine", is_closed)?;
+
     let started_at =
         || Ok::<_, anyhow::Error>(site.observer.instance(WORKLOAD)?["last_used_at"].take());
     get(&site.lab, "/cgi-bin/note?/note=kept")?;
@@ -125,5 +139,6 @@ fn restarts_after_panic(context: &Context) -> Result<()> {
     site.until("the machine answers with its note", || {
         Ok(get(&site.lab, "/cgi-bin/note?/note").is_ok_and(|note| note.trim() == "kept"))
     })?;
+    site.until("the agent has closed it again", is_closed)?;
     site.wait_until_settled()
 }

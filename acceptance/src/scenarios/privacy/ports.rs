@@ -5,8 +5,7 @@ use std::net::Ipv4Addr;
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 
-use crate::lab::{Incus, Lab, NETWORK, POOL, VERSION_1};
-use crate::process::{run, tool};
+use crate::lab::{Incus, Lab, POOL, VERSION_1};
 use crate::scenario::Context;
 use crate::scenarios::agent::site::{Site, quick_agent};
 use crate::scenarios::{App, exec_in};
@@ -74,20 +73,8 @@ fn play(context: &Context, incus: Incus) -> Result<()> {
     lab.enable_nat()?;
     let mut site = Site::empty(context, lab)?;
     // The provider's checks must not trust this route.
-    let (lan, server) = (
-        site.lab.operator()?.to_owned(),
-        site.lab.first().address().to_owned(),
-    );
-    let bridge = site.observer.get(&format!("/1.0/networks/{NETWORK}"))?;
-    let gateway = bridge["config"]["ipv4.address"]
-        .as_str()
-        .context("no subnet")?;
-    let subnet = gateway.replace(".1/", ".0/");
-    run(&mut tool(
-        "ip",
-        &["-n", &lan, "route", "add", &subnet, "via", &server],
-    ))?;
-    site.workspace.inside(&lan);
+    site.lab.route_operator_to_bridge()?;
+    site.workspace.inside(site.lab.operator()?);
     site.deploy(&hcl())?;
     site.incus(&format!("launch {VERSION_1} foreign --storage {POOL}"))?;
     site.until("the other instance has an address", || {

@@ -82,7 +82,7 @@ impl Container {
     /// Returns how a further command gets the user and the groups of the program.
     pub fn as_program(&self) -> RunAs {
         let prefix = self.prefix_for_groups.clone();
-        let user = Some(self.user).filter(|_| prefix.is_empty());
+        let user = prefix.is_empty().then_some(self.user);
         RunAs { user, prefix }
     }
 }

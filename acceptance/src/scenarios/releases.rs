@@ -199,7 +199,8 @@ const FOURTH: Release = Release {
     content: Content::Failover,
     image: "fourth:v1",
     changes: &["homelab_app.agent", PROXY, PROXY_SITES],
-    replaces: &[],
+    // A proxy without private networks gets `reaches_all_ports`.
+    replaces: &["proxy-g0"],
     warnings: &[],
     endpoints: &["10.99.0.220:80", "10.99.0.221:80", "10.99.0.11:443"],
 };

@@ -133,7 +133,7 @@ fn leave(observer: &Observer, instance: &str) -> Result<()> {
     upload(observer, &path, &[("X-Incus-type", "file")], b"kept")
 }
 
-/// Checks that a plan changes exactly the resources in [`Release::changes`].
+/// Checks that a plan changes exactly the resources in [`Release::changes`], and names the workloads that it replaces.
 fn expect_changes(workspace: &Workspace, release: &Release) -> Result<()> {
     let told = workspace.expect_changes()?.describe();
     let planned = workspace.planned()?;
@@ -145,6 +145,11 @@ fn expect_changes(workspace: &Workspace, release: &Release) -> Result<()> {
         .map(|one| &one["address"])
         .collect();
     ensure!(changed == release.changes, "{changed:?} change: {told}");
+    let is_named = |name: &&str| told.contains(name);
+    ensure!(
+        release.replaces.iter().all(is_named),
+        "the plan hides a restart: {told}"
+    );
     Ok(())
 }
 

@@ -28,6 +28,7 @@ use crate::store::rollout_record::truncate_error;
 use crate::unit::Unit;
 use crate::volume_copy::{RESTORE_ID, Source, counter};
 use backup::BackupState;
+use backup::runs::BackupRun;
 use point::{Point, PointKind};
 use standby::StandbyState;
 
@@ -73,6 +74,9 @@ pub struct DataRecord {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub homes: BTreeMap<String, String>,
     pub backup: BackupState,
+    /// Oldest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub backup_runs: Vec<BackupRun>,
     /// The `volatile.uuid` of each workload whose Incus autostart is off, by name. A workload is added after its
     /// autostart is turned off, and removed before it is turned on again.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -236,6 +240,9 @@ impl DataRecord {
             attempts: attempts.saturating_add(1),
             revision,
         };
+        if activity == Activity::Backup {
+            self.add_failed_backup_run(failure.clone());
+        }
         self.failures.insert(activity, failure);
         self.abandon(activity);
     }

@@ -76,6 +76,20 @@ impl Fleet {
         all.filter(|(_, job)| job.live_entry().is_some())
     }
 
+    /// Like [`live_jobs`](Self::live_jobs). With `only`, returns only these jobs, and those that belong to these apps.
+    pub fn live_jobs_among<'a>(
+        &'a self,
+        only: Option<&'a [&str]>,
+    ) -> impl Iterator<Item = (&'a str, &'a JobRecord)> {
+        self.live_jobs().filter(move |(name, job)| {
+            only.is_none_or(|only| {
+                let unit = job.spec().and_then(|spec| self.unit_of_job(spec));
+                let apps = unit.map(|unit| unit.apps(self)).unwrap_or_default();
+                only.contains(name) || apps.iter().any(|app| only.contains(&app.as_str()))
+            })
+        })
+    }
+
     pub fn has_job(&self, name: &str) -> bool {
         self.jobs
             .get(name)

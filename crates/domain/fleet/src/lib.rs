@@ -9,6 +9,7 @@ pub mod health;
 pub mod helper;
 pub mod interruption;
 pub mod job;
+mod last_runs;
 pub mod member;
 pub mod moves;
 pub mod needs;

@@ -60,11 +60,15 @@ pub(super) async fn save(
     name: &str,
     run: &Run,
 ) -> Result<(), Error> {
-    if run.started_at.is_none() || !fleet.has_job(name) {
+    let job = fleet.jobs.get(name);
+    let Some(job) = job.filter(|_| run.started_at.is_some() && fleet.has_job(name)) else {
         return Ok(());
-    }
+    };
     match current_output(cluster, fleet, name, run).await? {
-        Some(output) => note::write(cluster, name, &output).await,
+        Some(output) => {
+            let output = output.after(job.output.as_ref(), &job.runs);
+            note::write(cluster, name, &output).await
+        }
         None => Ok(()),
     }
 }

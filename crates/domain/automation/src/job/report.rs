@@ -26,13 +26,8 @@ const MISSED_AFTER: Duration = Duration::from_secs(5 * 60);
 
 /// Adds the problems of all jobs, or of those that belong to the apps and jobs in `only`.
 pub(crate) fn add(report: &mut Report, view: &FleetView<'_>, only: Option<&[&str]>) {
-    for (name, job) in view.fleet.live_jobs() {
-        let is_wanted = only.is_none_or(|only| {
-            let unit = job.spec().and_then(|spec| view.fleet.unit_of_job(spec));
-            let apps = unit.map(|unit| unit.apps(view.fleet)).unwrap_or_default();
-            only.contains(&name) || apps.iter().any(|app| only.contains(&app.as_str()))
-        });
-        if is_wanted && view.jobs.contains_key(name) {
+    for (name, job) in view.fleet.live_jobs_among(only) {
+        if view.jobs.contains_key(name) {
             let mut found = unreadable(view.fleet, name, job);
             // Skip duplicates: the report of the cluster or of an app may already name the same record.
             found.retain(|one| {

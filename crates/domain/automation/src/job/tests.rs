@@ -1,7 +1,7 @@
 //! Tests of the declarations, schedules and scripts of jobs. The simulator's tests cover runs.
 
 use domain_fleet::job::exec::Progress;
-use domain_fleet::job::record::{Output, Run};
+use domain_fleet::job::record::{Output, Run, RunRecord};
 use domain_spec::app::declared::{Declared, DeclaredImage, DeclaredPlacement, SpecError};
 use domain_spec::job::Schedule;
 use domain_spec::job::declared::{DeclaredExec, DeclaredJob};
@@ -146,6 +146,41 @@ fn long_output_keeps_its_last_whole_lines() {
     assert!(output.is_truncated && output.text.len() <= Output::LIMIT);
     assert!(output.text.starts_with("ä line\n"));
     assert_eq!(Output::new(1, "a\nb").text, "a\nb");
+}
+
+#[test]
+fn a_later_run_keeps_the_last_lines_of_the_runs_on_record() {
+    let run = |number: u64| {
+        let run = serde_json::json!({
+            "number": number, "id": "", "trigger": "manual", "revision": 1, "hash": "", "instance": "", "by": "",
+            "began_at": 0, "timeout_seconds": 1, "stage": { "ended": ["cancelled", 0] },
+        });
+        serde_json::from_value::<Run>(run).expect("a run")
+    };
+    let (mut record, mut output) = (RunRecord::default(), None);
+    for number in 1..=30 {
+        record = record.with_current(run(number));
+        let text = format!("{}end of {number}\n", "a line\n".repeat(1000));
+        // The clean-up of a run may happen twice.
+        for _ in 0..2 {
+            output = Some(Output::new(number, &text).after(output.as_ref(), &record));
+        }
+        record = record.finished();
+    }
+    assert!(record.all().map(|run| run.number).eq(21..=30));
+    let output = output.expect("an output");
+    assert!(output.all().map(|one| one.run).eq(20..=30));
+    assert!(!output.is_truncated);
+    for Output {
+        run,
+        text,
+        is_truncated,
+        ..
+    } in &output.earlier
+    {
+        assert!(*is_truncated && text.len() <= Output::EARLIER_LIMIT);
+        assert!(text.starts_with("a line\n") && text.ends_with(&format!("end of {run}\n")));
+    }
 }
 
 #[test]

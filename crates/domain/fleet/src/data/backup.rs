@@ -1,5 +1,6 @@
 //! Tracks the state of a unit's restic repository, and decides whether a backup may be made.
 
+pub mod runs;
 pub mod stored;
 
 use core::time::Duration;
@@ -86,6 +87,7 @@ impl DataRecord {
     pub fn add_backup(&mut self, repository: &str, point: Point) {
         // A restore may have replaced the data while this backup ran.
         let is_current = self.is_after_switch(&point);
+        self.add_backup_run(&point);
         let state = self.backup_mut(repository);
         state.starts_again &= !is_current;
         state.last = Some(point);

@@ -9,6 +9,7 @@ use domain_spec::value::duration;
 use domain_spec::value::moment::Moment;
 use serde::{Deserialize, Serialize};
 
+use crate::last_runs;
 use crate::store::Fleet;
 use crate::store::entry::Kind;
 use crate::store::record::{IfUnreadable, Keys, Record, UnknownFields};
@@ -22,6 +23,9 @@ pub struct RunRecord {
     pub current: Option<Run>,
     /// The last run that has ended, except for abandoned ones.
     pub last: Option<Run>,
+    /// The runs before `last`, oldest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub earlier: Vec<Run>,
     /// All scheduled times up to this one are covered by a run.
     pub covered: Moment,
     pub success: Option<Success>,
@@ -155,6 +159,10 @@ impl Run {
         }
     }
 
+    pub fn has_failed(&self) -> bool {
+        self.outcome().is_some_and(|outcome| !outcome.is_success())
+    }
+
     pub fn ended_at(&self) -> Option<Moment> {
         match self.stage {
             Stage::Ended(_, at) => Some(at),
@@ -179,6 +187,11 @@ impl Run {
 }
 
 impl RunRecord {
+    /// Returns the runs on record, oldest first. The last one may not have ended.
+    pub fn all(&self) -> impl Iterator<Item = &Run> {
+        self.earlier.iter().chain(&self.last).chain(&self.current)
+    }
+
     /// Returns the record in which `run` is the current one.
     #[must_use]
     pub fn with_current(&self, run: Run) -> Self {
@@ -207,7 +220,8 @@ impl RunRecord {
                 unit_owner: run.unit_owner.clone(),
             });
         }
-        next.last = Some(run);
+        next.earlier.extend(next.last.replace(run));
+        last_runs::trim(&mut next.earlier, last_runs::COUNT - 1, Run::has_failed);
         next
     }
 
@@ -216,6 +230,7 @@ impl RunRecord {
     pub fn without_results(&self) -> Self {
         Self {
             last: None,
+            earlier: Vec::new(),
             success: None,
             ..self.clone()
         }
@@ -229,6 +244,9 @@ pub struct Output {
     pub text: String,
     /// Whether the beginning is missing.
     pub is_truncated: bool,
+    /// The last lines of the earlier runs.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub earlier: Vec<Output>,
 }
 
 impl Record for Output {
@@ -242,9 +260,16 @@ impl Output {
     /// The number of output bytes that are kept of a run. The agent reads them in every pass.
     pub const LIMIT: usize = 64 << 10;
 
-    /// Keeps the whole lines at the end of `text`.
+    /// The number of bytes that stay once another run has ended.
+    pub const EARLIER_LIMIT: usize = 2 << 10;
+
     pub fn new(run: u64, text: &str) -> Self {
-        let start = text.ceil_char_boundary(text.len().saturating_sub(Self::LIMIT));
+        Self::tail(run, text, Self::LIMIT)
+    }
+
+    /// Keeps the whole lines at the end of `text`.
+    fn tail(run: u64, text: &str, limit: usize) -> Self {
+        let start = text.ceil_char_boundary(text.len().saturating_sub(limit));
         let rest = &text[start..];
         let lines = rest.split_once('\n').map(|(_, lines)| lines);
         let lines = lines.filter(|lines| start > 0 && !lines.is_empty());
@@ -252,6 +277,27 @@ impl Output {
             run,
             text: lines.unwrap_or(rest).to_owned(),
             is_truncated: start > 0,
+            earlier: Vec::new(),
         }
+    }
+
+    /// Returns the output of each run, oldest first.
+    pub fn all(&self) -> impl Iterator<Item = &Self> {
+        self.earlier.iter().chain([self])
+    }
+
+    /// Adds the last lines that `stored` has of the other runs in `run_record`.
+    #[must_use]
+    pub fn after(mut self, stored: Option<&Self>, run_record: &RunRecord) -> Self {
+        let is_kept =
+            |one: &&Self| one.run != self.run && run_record.all().any(|run| run.number == one.run);
+        let shortened = |one: &Self| {
+            let mut short = Self::tail(one.run, &one.text, Self::EARLIER_LIMIT);
+            short.is_truncated |= one.is_truncated;
+            short
+        };
+        let all = stored.into_iter().flat_map(Self::all);
+        self.earlier = all.filter(is_kept).map(shortened).collect();
+        self
     }
 }

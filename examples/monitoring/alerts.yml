@@ -87,3 +87,33 @@ groups:
         annotations:
           summary: The restore test of {{ $labels.object }} has failed
           description: The backup may not bring the data back. Run `homelabctl status` for the reason.
+
+      - alert: HomelabJobFailed
+        expr: max by (job, name) (homelab_job_failed) == 1
+        for: 2m
+        keep_firing_for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: Job {{ $labels.name }} has failed
+          description: Read `homelabctl logs {{ $labels.name }}`.
+
+      - alert: HomelabSyncWaiting
+        expr: max by (job, name) (homelab_sync_state{state=~"waiting|failing|silent"}) == 1
+        for: 5m
+        keep_firing_for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: The sync {{ $labels.name }} needs a person
+          description: The cluster doesn't follow git. Run `homelabctl status` for the reason.
+
+      - alert: HomelabPoolFull
+        expr: max by (job, member, pool) (homelab_pool_used_bytes / homelab_pool_size_bytes) > 0.9
+        for: 5m
+        keep_firing_for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: Pool {{ $labels.pool }} on {{ $labels.member }} is more than 90 % full
+          description: Run `homelabctl df` to see what uses it.

@@ -1,6 +1,7 @@
 //! Builds the status from one read of the cluster.
 
 mod app;
+mod runs;
 mod sync;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,7 +19,8 @@ use domain_spec::value::moment::Moment;
 use jiff::Timestamp;
 
 use crate::model::{
-    Change, DataCopy, Event, Failover, Finding, FleetStatus, Join, Member, MemberState, RestoreTest,
+    Change, DataCopy, Event, Failover, Finding, FleetStatus, Job, Join, Member, MemberState,
+    RestoreTest,
 };
 
 impl FleetStatus {
@@ -136,6 +138,7 @@ impl FleetStatus {
                 .iter()
                 .map(|app| app.status(with_problems.contains(app.spec.name.as_str())))
                 .collect(),
+            jobs: Job::list(view, only),
             changes: apps
                 .iter()
                 .filter_map(app::App::rollout)
@@ -241,6 +244,10 @@ fn data_copy(view: &FleetView<'_>, unit: &Unit, activity: Activity) -> Option<Da
         has_failed: fleet
             .data_of(unit)
             .is_some_and(|record| record.failures.contains_key(&activity)),
+        runs: (fleet.data_of(unit).iter())
+            .filter(|_| activity == Activity::Backup)
+            .flat_map(|record| record.backup_runs.iter().rev().map(Into::into))
+            .collect(),
         failover: (activity == Activity::Copy).then(|| failover(view, unit)),
     })
 }

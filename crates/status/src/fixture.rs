@@ -15,9 +15,17 @@ pub(crate) fn after_read(seconds: i64) -> Timestamp {
 /// Returns a status in which every name, reason and sentence is `text`.
 pub(crate) fn status(text: &str) -> AgentStatus {
     let finding = json!({ "object": text, "summary": text, "reason": text, "help": text });
+    let runs = json!([
+        { "id": text, "result": "failed", "started_at": READ_AT, "ended_at": after_read(7), "member": text, "reason": text },
+        { "id": text, "result": "succeeded", "started_at": after_read(-90), "ended_at": after_read(-60) },
+    ]);
+    let job = json!({
+        "name": text, "state": "failed", "member": text, "started_at": READ_AT, "next_run": after_read(600),
+        "is_held": false, "has_failed": true, "runs": runs,
+    });
     let copy = json!({
         "object": text, "every_seconds": 900, "last": READ_AT, "member": text, "is_overdue": true, "has_failed": false,
-        "failover": { "is_automatic": false, "obstacle": text },
+        "failover": { "is_automatic": false, "obstacle": text }, "runs": runs,
     });
     let member = json!({ "name": text, "state": "offline", "fenced_by": text, "waiting_apps": [text], "workloads": 2 });
     let app = json!({
@@ -28,7 +36,7 @@ pub(crate) fn status(text: &str) -> AgentStatus {
     });
     let fleet = json!({
         "summary": text, "read_at": READ_AT, "acting_agent": text,
-        "problems": [finding], "notes": [finding], "members": [member], "apps": [app],
+        "problems": [finding], "notes": [finding], "members": [member], "apps": [app], "jobs": [job],
         "joins": [{ "member": text, "state": text }],
         "changes": [{ "object": text, "activity": text, "by": text }],
         "copies": [copy], "backups": [copy],

@@ -1,6 +1,6 @@
 //! The keywords of states and events. Labels and the page use the same ones as the JSON.
 
-use crate::model::{Event, MemberState};
+use crate::model::{Event, JobState, MemberState, RunResult, SyncState};
 
 impl MemberState {
     pub(crate) const ALL: [Self; 5] = [
@@ -18,6 +18,48 @@ impl MemberState {
             Self::Rebooting => "rebooting",
             Self::Evacuated => "evacuated",
             Self::Unknown => "unknown",
+        }
+    }
+}
+
+impl JobState {
+    pub fn keyword(self) -> &'static str {
+        match self {
+            Self::New => "new",
+            Self::Running => "running",
+            Self::Succeeded => "succeeded",
+            Self::Failed => "failed",
+            Self::Unknown => "unknown",
+        }
+    }
+}
+
+impl RunResult {
+    pub fn keyword(self) -> &'static str {
+        match self {
+            Self::Running => "running",
+            Self::Succeeded => "succeeded",
+            Self::Failed => "failed",
+        }
+    }
+}
+
+impl SyncState {
+    pub(crate) const ALL: [Self; 5] = [
+        Self::Synced,
+        Self::Applying,
+        Self::Waiting,
+        Self::Failing,
+        Self::Silent,
+    ];
+
+    pub(crate) fn keyword(self) -> &'static str {
+        match self {
+            Self::Synced => "synced",
+            Self::Applying => "applying",
+            Self::Waiting => "waiting",
+            Self::Failing => "failing",
+            Self::Silent => "silent",
         }
     }
 }

@@ -3,6 +3,7 @@
 //! An agent with outdated data reports only its own metrics. So no query has to filter such agents out.
 
 mod gauges;
+mod jobs;
 mod outcomes;
 #[cfg(test)]
 mod tests;
@@ -19,7 +20,7 @@ use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
 
 use self::gauges::{Gauges, count};
-use crate::model::{App, AppState, DataCopy, Member, MemberState, RestoreTest};
+use crate::model::{App, AppState, DataCopy, GitSync, Member, MemberState, RestoreTest, SyncState};
 use crate::{AgentStatus, FleetStatus};
 
 pub(crate) fn render(status: &AgentStatus, now: Timestamp) -> Result<String, fmt::Error> {
@@ -31,6 +32,8 @@ pub(crate) fn render(status: &AgentStatus, now: Timestamp) -> Result<String, fmt
         add_fleet(&mut registry, fleet);
         add_members(&mut registry, &fleet.members);
         add_apps(&mut registry, &fleet.apps);
+        jobs::add(registry.sub_registry_with_prefix("job"), &fleet.jobs);
+        add_syncs(&mut registry, &fleet.syncs);
         usage::add(&mut registry, &status.usage);
         add_copies(
             registry.sub_registry_with_prefix("copy"),
@@ -207,6 +210,23 @@ fn add_apps(registry: &mut Registry, apps: &[App]) {
         "app_healthy_replicas",
         "Replicas that have a healthy workload",
         each(|app| app.healthy_replicas),
+    );
+}
+
+fn add_syncs(registry: &mut Registry, syncs: &[GitSync]) {
+    let states = syncs.iter().flat_map(|sync| {
+        SyncState::ALL.map(|state| {
+            let labels = [
+                ("name", sync.name.clone()),
+                ("state", state.keyword().to_owned()),
+            ];
+            (labels, i64::from(sync.state == state))
+        })
+    });
+    registry.register(
+        "sync_state",
+        "1 for the state of a sync, and 0 for the others",
+        Gauges::from_iter(states),
     );
 }
 

@@ -1,10 +1,13 @@
 //! The documents that `/status.json` and `homelabctl status --json` print. Scripts read them, so fields are only added.
 
+mod runs;
+
 pub use domain_automation::agent::report::AppState;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::Device;
+pub use runs::{Job, JobState, Run, RunResult};
 
 /// What one agent knows.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,6 +49,8 @@ pub struct FleetStatus {
     /// The machines that have not joined yet.
     pub joins: Vec<Join>,
     pub apps: Vec<App>,
+    #[serde(default)]
+    pub jobs: Vec<Job>,
     /// The rollouts, moves, restores and reboots that are running.
     pub changes: Vec<Change>,
     pub copies: Vec<DataCopy>,
@@ -208,6 +213,9 @@ pub struct DataCopy {
     /// `None` for a backup.
     #[serde(default)]
     pub failover: Option<Failover>,
+    /// The last runs of a backup, newest first. Empty for a standby copy.
+    #[serde(default)]
+    pub runs: Vec<Run>,
 }
 
 /// What happens if the member of an app or a stack fails now.
@@ -267,7 +275,10 @@ impl FleetStatus {
             .chain(&mut self.notes)
             .map(|finding| &mut finding.reason);
         let of_events = self.history.iter_mut().map(|event| &mut event.reason);
-        for reason in of_findings.chain(of_events).flatten() {
+        let of_jobs = self.jobs.iter_mut().flat_map(|job| &mut job.runs);
+        let of_backups = self.backups.iter_mut().flat_map(|backup| &mut backup.runs);
+        let of_runs = of_jobs.chain(of_backups).map(|run| &mut run.reason);
+        for reason in of_findings.chain(of_events).chain(of_runs).flatten() {
             reason.truncate(domain_spec::value::output::without_output(reason).len());
         }
         self

@@ -12,7 +12,7 @@ use askama::Template;
 use jiff::Timestamp;
 
 use self::tone::Tone;
-use crate::model::{App, AppState, DataCopy, Finding, MemberState};
+use crate::model::{App, AppState, DataCopy, Finding, Job, MemberState};
 use crate::{AgentStatus, FleetStatus};
 
 /// With more apps than this, the page folds the healthy ones away, and offers a filter.
@@ -137,6 +137,13 @@ impl FleetStatus {
             Vec::from_iter(self.copies.iter().map(|copy| ("Copy", copy)).chain(backups));
         copies.sort_by_key(|(_, copy)| copy.verdict().0);
         copies
+    }
+
+    /// Returns the jobs, worst first.
+    fn sorted_jobs(&self) -> Vec<&Job> {
+        let mut jobs = Vec::from_iter(&self.jobs);
+        jobs.sort_by_key(|job| job.tone());
+        jobs
     }
 
     /// Returns the apps that are always visible, by stack and worst first, and those that are folded away.

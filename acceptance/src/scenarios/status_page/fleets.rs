@@ -78,12 +78,17 @@ pub(super) fn healthy() -> Value {
         event(1500, "reboot", "member m2", "rebooted", "agent-m1-g0"),
         event(4400, "move", "app git", "moved from m1 to m2", "ada@laptop"),
     ];
+    let run = |minutes: i64, result: &str, reason: Option<&str>| json!({ "result": result, "started_at": ago(minutes), "ended_at": ago(minutes - 1), "reason": reason });
+    let job = json!({
+        "name": "dump", "state": "succeeded", "member": "m3", "started_at": ago(460), "next_run": ago(-980), "is_held": false, "has_failed": false,
+        "runs": [run(460, "succeeded", None), run(1900, "failed", Some("it has failed with exit code 1"))],
+    });
     // A time in the future keeps the status current, however slowly the test runs.
     let read_at = ago(-30);
     let fleet = json!({
         "summary": "Everything is as declared.", "read_at": read_at, "acting_agent": "agent-m1-g0 on m1",
         "problems": [], "notes": [], "joins": [], "changes": [],
-        "members": [member("m1", 3), member("m2", 4), member("m3", 2)], "apps": apps, "history": history,
+        "members": [member("m1", 3), member("m2", 4), member("m3", 2)], "apps": apps, "jobs": [job], "history": history,
         "copies": [copy("app db", 900, 6, Some("m1"))],
         "backups": [copy("app db", 86400, 430, None), copy("app git", 86400, 425, None)],
     });
@@ -149,6 +154,10 @@ pub(super) fn broken() -> Value {
     fleet["copies"][0]["is_overdue"] = json!(true);
     fleet["backups"][0]["is_overdue"] = json!(true);
     fleet["restore_tests"] = json!([{ "object": "app db", "backup": "4f1c09ab", "at": ago(60), "has_failed": true, "last_success": null }]);
+    fleet["jobs"][0]["has_failed"] = json!(true);
+    fleet["syncs"] =
+        json!([{ "name": "home", "source": "ssh://git@nas/home.git", "state": "waiting" }]);
+    status["usage"]["members"]["m1"]["pool_bytes"]["local"]["used"] = json!(470_u64 << 30);
     status
 }
 

@@ -4,7 +4,8 @@ use std::fmt;
 
 use crate::FleetStatus;
 use crate::model::{
-    App, AppState, DataCopy, Finding, Join, Member, MemberState, RestoreTest, SyncState,
+    App, AppState, DataCopy, Finding, Job, JobState, Join, Member, MemberState, RestoreTest,
+    RunResult, SyncState,
 };
 
 /// Ordered from the most urgent to the least.
@@ -128,15 +129,35 @@ impl RestoreTest {
     }
 }
 
-impl SyncState {
-    /// Returns the tone and the word for it.
-    pub(super) fn verdict(self) -> (Tone, &'static str) {
+impl Job {
+    pub(super) fn tone(&self) -> Tone {
+        match self.state {
+            _ if self.has_failed => Tone::Warning,
+            JobState::Running => Tone::Busy,
+            _ if self.is_held => Tone::Paused,
+            JobState::Succeeded => Tone::Good,
+            JobState::New | JobState::Failed | JobState::Unknown => Tone::Unknown,
+        }
+    }
+}
+
+impl RunResult {
+    pub(super) fn tone(self) -> Tone {
         match self {
-            Self::Synced => (Tone::Good, "synced"),
-            Self::Applying => (Tone::Busy, "applying"),
-            Self::Waiting => (Tone::Paused, "waiting"),
-            Self::Failing => (Tone::Warning, "failing"),
-            Self::Silent => (Tone::Warning, "silent"),
+            Self::Running => Tone::Busy,
+            Self::Succeeded => Tone::Good,
+            Self::Failed => Tone::Warning,
+        }
+    }
+}
+
+impl SyncState {
+    pub(super) fn tone(self) -> Tone {
+        match self {
+            Self::Synced => Tone::Good,
+            Self::Applying => Tone::Busy,
+            Self::Waiting => Tone::Paused,
+            Self::Failing | Self::Silent => Tone::Warning,
         }
     }
 }

@@ -6,6 +6,7 @@ mod cp;
 mod data;
 #[cfg(target_os = "linux")]
 mod device;
+mod df;
 mod doctor;
 mod evacuate;
 mod exec;
@@ -21,6 +22,7 @@ mod names;
 #[cfg(target_os = "linux")]
 mod nats_server;
 mod notify;
+mod outdated;
 mod port_forward;
 mod power;
 mod process;
@@ -97,6 +99,16 @@ pub(crate) enum Command {
     /// CPU is in percent of one core. Memory leaves the file cache out. Disk is the size of the app's own volumes. A dash means
     /// that Incus has no figure. A second table lists the jobs.
     Ps(ps::Ps),
+    /// Show the free space of each pool, and the volumes that use it
+    ///
+    /// On btrfs and dir the command adds up the files of each volume, for at most 20 seconds. Images, root disks and snapshots
+    /// count only in the pool's figures. A dash means that a volume is empty, or that its size is unknown.
+    Df(df::Df),
+    /// List the apps that have a newer image: under the same tag, or as a higher version
+    ///
+    /// MINOR is the highest tag of the same form with the same first number, and MAJOR the highest with a higher one. The
+    /// command changes nothing and pulls nothing. The exit code is 1 if it can't check an image.
+    Outdated(outdated::Outdated),
     /// Print the output of an app, a stack or a job
     ///
     /// A kept log stays across reads, crashes and upgrades. The marks of restarts, upgrades and gaps go to stderr. Incus
@@ -150,7 +162,7 @@ pub(crate) enum Command {
         #[command(flatten)]
         connection: Connection,
     },
-    /// List the last 200 changes, with their time, reason and author
+    /// List the last 200 changes, with their time, reason and author, or the last runs of jobs and backups
     History(history::History),
     /// Move an app or a stack to another member, with its volumes
     ///
@@ -158,7 +170,7 @@ pub(crate) enum Command {
     /// the app runs, and stops the app only for the last changes. With --home it asks once for all moves, and goes on
     /// with the others if one fails.
     Move(moves::Move),
-    /// List the snapshots, copies, rescue volumes and backups of an app or a stack
+    /// List the snapshots, copies, rescue volumes and backups of an app or a stack, also of a destroyed one
     Snapshots(data::Snapshots),
     /// Let the agent make a backup now, and wait for it
     Backup(data::Backup),
@@ -264,6 +276,7 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
             #[cfg(target_os = "linux")]
             Command::Device(command) => return Box::pin(device::run(command)).await,
             Command::Files(args) => return Box::pin(files::run(args)).await,
+            Command::Outdated(args) => return Box::pin(outdated::run(args)).await,
             Command::Logs(logs) => return logs::run(logs).await,
             Command::Run(args) => return Box::pin(run::run(args)).await,
             Command::Exec(exec) => return exec::run(exec).await,
@@ -292,6 +305,7 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
                 None => end_hold(&connection.cluster()?, target.app.as_deref()).await?,
             },
             Command::Ps(args) => Box::pin(ps::run(args)).await?,
+            Command::Df(args) => Box::pin(df::run(args)).await?,
             Command::Restart(args) => Box::pin(power::restart(args)).await?,
             Command::Stop(args) => Box::pin(power::stop(args)).await?,
             Command::Start(args) => Box::pin(power::start(args)).await?,

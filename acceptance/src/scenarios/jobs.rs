@@ -13,7 +13,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "a_job_runs_once_and_before_its_app",
         proves: "A failed job fails the apply with its exit code and output, and its app doesn't change. After a killed apply, \
-                 the next one waits for the job. A command runs in an app, and `run`, `logs` and `ps` know both.",
+                 the next one waits for the job. A command runs in an app, and `run`, `logs` and `ps` know both. \
+                 A failed run stays on record with its output.",
         group: "jobs",
         needs: &[Need::Images],
         seconds: 60,

@@ -18,6 +18,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: updates::moving_tag,
     },
     Scenario {
+        name: "outdated_names_a_moved_tag_and_higher_versions",
+        proves: "`outdated` compares a tag with the others of its form in a real registry, also beside a digest. It changes \
+                 nothing, and fails if the registry is down.",
+        group: "operation",
+        needs: &[Need::Incus7, Need::Registry],
+        seconds: 30,
+        tier: Tier::Scenarios,
+        run: updates::outdated,
+    },
+    Scenario {
         name: "an_image_that_moves_its_volume_waits_for_a_person",
         proves: "A tag moves to an image whose VOLUME is only partly covered. The plan of `follow` warns. With `auto`, the agent \
              names the path, and updates the app only after a volume covers it.",

@@ -52,7 +52,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "a_renamed_app_gets_its_data_from_its_volume_and_over_sftp",
         proves: "The plan of a rename names `restore --from`, which brings the old volume or a backup along. `files` \
-                 lists and fetches from a backup on an SFTP server, and from a rescue volume.",
+                 lists and fetches from a backup on an SFTP server, and from a rescue volume. The old name keeps \
+                 leading to its data, and `df` counts it.",
         group: "data",
         needs: WITH_COPIES,
         seconds: 70,

@@ -1,6 +1,7 @@
 //! `homelabctl snapshots`, `backup` and `allow-image`, and what all commands about data share.
 
 pub(super) mod all;
+mod destroyed;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,6 +10,7 @@ use domain_fleet::data::point::Point;
 use domain_fleet::report::in_seconds;
 use domain_fleet::unit::Unit;
 use domain_protection::catalog::Catalog;
+use domain_protection::destroyed::exists;
 use domain_spec::value::moment::Moment;
 use reconcile::cluster::Cluster;
 use reconcile::context::Context;
@@ -41,7 +43,10 @@ pub(super) struct Origin {
 #[derive(Args)]
 pub(crate) struct Snapshots {
     #[command(flatten)]
-    subject: Subject,
+    subject: Option<Subject>,
+    /// Instead of NAME, list the destroyed and renamed apps and stacks that have left volumes or backups
+    #[arg(long, conflicts_with_all = ["name", "stack", "from"])]
+    destroyed: bool,
     #[command(flatten)]
     origin: Origin,
     /// Leave out the backups, and don't open the repository
@@ -101,6 +106,33 @@ impl Subject {
         )?;
         Ok((interruptible(&cluster, moves::TIMEOUT), unit))
     }
+
+    /// Returns the points that a command may read. The name may also be that of a destroyed app or stack.
+    pub(super) async fn catalog(
+        &self,
+        connection: &Connection,
+        origin: &Origin,
+        needs_backups: impl Fn(&Catalog) -> bool,
+    ) -> Result<(Context, Catalog)> {
+        let cluster = connection.clone().cluster()?;
+        let fleet = store::read_fleet(&cluster).await?;
+        let context = interruptible(&cluster, moves::TIMEOUT);
+        let is_gone = [Unit::App, Unit::Stack]
+            .iter()
+            .all(|unit| !exists(&fleet, &unit(self.name.clone())));
+        if is_gone && origin.from.is_none() {
+            let catalog = destroyed::catalog(&context, &fleet, &self.name, &needs_backups).await?;
+            if catalog.points().next().is_some() {
+                return Ok((context, catalog));
+            }
+        }
+        let unit = find_unit(&cluster, &fleet, &self.name, self.stack)?;
+        let mut catalog = catalog::read(&cluster, &unit, origin.from.as_deref()).await?;
+        if needs_backups(&catalog) {
+            add_backups(&context, &mut catalog).await?;
+        }
+        Ok((context, catalog))
+    }
 }
 
 /// Returns the app or the stack with this name. An app in a stack stands for that stack.
@@ -158,11 +190,12 @@ pub(super) fn to_json(point: &Point) -> serde_json::Value {
 }
 
 pub(super) async fn snapshots(args: Snapshots) -> Result<String> {
-    let (context, unit) = args.subject.resolve(&args.connection).await?;
-    let mut catalog = catalog::read(&context.cluster, &unit, args.origin.from.as_deref()).await?;
-    if !args.local {
-        add_backups(&context, &mut catalog).await?;
-    }
+    let Some(subject) = &args.subject else {
+        let context = interruptible(&args.connection.cluster()?, moves::TIMEOUT);
+        return destroyed::list(&context, args.local, args.json).await;
+    };
+    let listing = subject.catalog(&args.connection, &args.origin, |_| !args.local);
+    let (_, catalog) = listing.await?;
     let foreign = BTreeSet::from_iter(catalog.foreign_backups().map(|point| &point.id));
     let mut points = Vec::from_iter(catalog.points().cloned());
     points.sort_by_key(|point| core::cmp::Reverse(point.at));
@@ -177,7 +210,8 @@ pub(super) async fn snapshots(args: Snapshots) -> Result<String> {
     if points.is_empty() {
         let from = args.origin.from.map(|old| format!(" from {old:?}"));
         return Ok(format!(
-            "The {unit} has nothing to restore{}.",
+            "The {} has nothing to restore{}.",
+            catalog.unit,
             from.unwrap_or_default()
         ));
     }

@@ -12,14 +12,15 @@ use std::process::ExitCode;
 use bytes::Bytes;
 use clap::Args;
 use domain_fleet::data::point::{Point, PointKind};
+use domain_protection::catalog::Catalog;
 use domain_protection::files::{Mount, locate, mounts};
 use reconcile::clock;
-use reconcile::protection::{catalog, files};
+use reconcile::protection::files;
 use serde_json::json;
 use tokio::sync::mpsc::Sender;
 
 use super::connection::Connection;
-use super::data::{Origin, Subject, add_backups};
+use super::data::{Origin, Subject};
 use super::{Result, text};
 use crate::output;
 use destination::Destination;
@@ -65,11 +66,10 @@ pub(super) async fn run(args: Files) -> Result<ExitCode> {
         );
     }
     let destination = Destination::new(args.output.as_deref())?;
-    let (context, unit) = args.subject.resolve(&args.connection).await?;
-    let mut catalog = catalog::read(&context.cluster, &unit, args.origin.from.as_deref()).await?;
-    if catalog.needs_backups(args.id.as_deref()) {
-        add_backups(&context, &mut catalog).await?;
-    }
+    let needs_backups = |catalog: &Catalog| catalog.needs_backups(args.id.as_deref());
+    let listing = (args.subject).catalog(&args.connection, &args.origin, needs_backups);
+    let (context, catalog) = listing.await?;
+    let unit = &catalog.unit;
     if args.id.is_none()
         && catalog
             .choose(Some(&args.path))
@@ -94,7 +94,7 @@ pub(super) async fn run(args: Files) -> Result<ExitCode> {
     )? {
         None => args.list_volumes(point, &mounts)?,
         Some((source, path)) if point.kind == PointKind::Backup => {
-            files::with_restic(&context, site, &unit, async |restic| {
+            files::with_restic(&context, site, unit, async |restic| {
                 args.show(
                     &backup::Backup::new(restic, point, source),
                     point,
@@ -106,7 +106,7 @@ pub(super) async fn run(args: Files) -> Result<ExitCode> {
             .await?
         }
         Some((source, path)) => {
-            files::with_volume(&context, (site, &unit), point, source, async |stream| {
+            files::with_volume(&context, (site, unit), point, source, async |stream| {
                 let volume = volume::Volume::open(stream).await?;
                 args.show(&volume, point, &path, destination).await?;
                 volume.check_complete()

@@ -1,5 +1,7 @@
 //! `homelabctl history`: lists the latest changes of the fleet.
 
+mod runs;
+
 use clap::Args;
 use domain_fleet::store::history::Event;
 use domain_spec::value::moment::Moment;
@@ -14,6 +16,9 @@ use crate::output;
 pub(crate) struct History {
     /// List only the changes of this app and of its stack
     app: Option<String>,
+    /// List the last runs of jobs and backups instead. APP may also be a job
+    #[arg(long)]
+    runs: bool,
     /// Print a JSON list
     #[arg(long)]
     json: bool,
@@ -23,6 +28,9 @@ pub(crate) struct History {
 
 pub(super) async fn run(args: History) -> Result<String> {
     let cluster = args.connection.cluster()?;
+    if args.runs {
+        return runs::list(&cluster, args.app.as_deref(), args.json).await;
+    }
     let fleet = store::read_fleet(&cluster).await?;
     if args.app.is_some() || fleet.history.is_empty() {
         check_app_or_job(&cluster, &fleet, args.app.as_deref())?;

@@ -50,6 +50,9 @@ pub(crate) struct Logs {
     /// Print the time of each line, in UTC
     #[arg(short, long)]
     timestamps: bool,
+    /// Print this run of a job, by its id in `homelabctl history --runs`
+    #[arg(long, value_name = "ID", conflicts_with_all = ["follow", "stack"])]
+    run: Option<u64>,
     /// Also read a console while a rollout checks its workload. If that rollout fails, its error will lack the lines
     /// you read
     #[arg(long)]
@@ -101,6 +104,9 @@ async fn print(logs: Logs) -> Result<ExitCode> {
         return print_job(&logs, &cluster, &name).await;
     }
     let apps = super::apps::resolve(&cluster, &snapshot.fleet, &logs.apps.unit())?;
+    if logs.run.is_some() {
+        return Err("an app has no runs. Leave out --run, or name a job".into());
+    }
     let selections = Vec::from_iter(apps.iter().map(|app| Selection {
         app: app.clone(),
         replica: logs.replica.clone(),
@@ -162,6 +168,11 @@ async fn print_job(logs: &Logs, cluster: &Cluster, name: &str) -> Result<ExitCod
     if logs.timestamps || logs.since.is_some() || logs.replica.is_some() {
         return Err("a job has no replicas, and its output has no times. Leave out --replica, --since and --timestamps".into());
     }
+    if let Some(number) = logs.run
+        && job::print_ended(cluster, name, number, logs.tail).await?
+    {
+        return Ok(ExitCode::SUCCESS);
+    }
     let (mut output, mut tail, mut reported) = (JobOutput::new(name), logs.tail, None);
     while let Some(job) = output.print(cluster, tail.take()).await? {
         let last = job
@@ -169,14 +180,10 @@ async fn print_job(logs: &Logs, cluster: &Cluster, name: &str) -> Result<ExitCod
             .last
             .as_ref()
             .filter(|_| job.runs.current.is_none());
-        if let Some((run, outcome)) = last.and_then(|run| Some((run, run.outcome()?)))
+        if let Some(run) = last
             && reported.replace(run.number) != Some(run.number)
         {
-            let time = jiff::Timestamp::from_millisecond(run.ended_at().unwrap_or_default().0)?;
-            note(&format!(
-                "{time:.0} run {} of job {name} {outcome}.",
-                run.number
-            ));
+            job::note_outcome(name, run)?;
         }
         if !logs.follow {
             if let Some(run) = &job.runs.current {

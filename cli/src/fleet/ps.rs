@@ -13,7 +13,7 @@ use reconcile::snapshot;
 use reconcile::usage::Meter;
 use serde::Serialize;
 use status::FleetStatus;
-use status::model::App;
+use status::model::{App, Job};
 
 use super::connection::Connection;
 use super::{Result, check_known, stack, text};
@@ -71,7 +71,8 @@ pub(super) async fn run(args: Ps) -> Result<String> {
     for finding in revisions.cloned().chain(snapshot.fleet.blocking_findings()) {
         super::logs::note(&format!("{}. Run `homelabctl status`.", finding.summary));
     }
-    let jobs = jobs::rows(&view, args.stack.as_deref());
+    let mut jobs = Job::list(&view, None);
+    jobs.retain(|job| args.stack.is_none() || job.stack == args.stack);
     let job_table = jobs::table(&jobs, Timestamp::from_millisecond(view.now.0)?);
     if args.jobs {
         return Ok(if args.json {

@@ -89,6 +89,23 @@ async fn a_registry_is_asked_for_the_digest_alone() {
 }
 
 #[tokio::test]
+async fn tags_are_read_from_all_pages_of_the_same_server() {
+    let server = Server::start(|question, _| match question {
+        "GET /v2/web/tags/list?n=1000" => reply(
+            "200 OK",
+            "link: <http://other.invalid/v2/web/tags/list?last=1.1&n=2>; rel=\"next\"\r\n",
+            r#"{"tags":["1.0","1.1"]}"#,
+        ),
+        "GET /v2/web/tags/list?last=1.1&n=2" => reply("200 OK", "", r#"{"tags":["2.0"]}"#),
+        _ => reply("200 OK", "", r#"{"tags":null}"#),
+    });
+    for (name, expected) in [("web", &["1.0", "1.1", "2.0"][..]), ("empty", &[])] {
+        let tags = oci::Repository::new(&server.url, name).tags().await;
+        assert_eq!(tags.expect("tags"), expected);
+    }
+}
+
+#[tokio::test]
 async fn a_token_is_fetched_where_one_is_wanted() {
     let server = Server::start(|question, url| {
         let wants = format!("www-authenticate: Bearer realm=\"{url}/token\",service=\"s\"\r\n");

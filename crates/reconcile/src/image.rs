@@ -9,6 +9,7 @@ pub(crate) mod launcher;
 mod locks;
 mod login;
 mod mark;
+pub mod newer;
 mod permits;
 mod preload;
 mod shipped;

@@ -3,6 +3,7 @@
 
 mod btrfs;
 mod pools;
+pub mod space;
 
 use core::time::Duration;
 use std::collections::BTreeMap;

@@ -25,7 +25,7 @@ use incus::storage::volume;
 use crate::context::fence::Fence;
 use crate::error::{Error, ignore_not_found};
 
-pub(crate) use count::counted_bytes;
+pub(crate) use count::{counted_bytes, file_bytes};
 pub(crate) use relay::{sftp_location, used_bytes};
 pub(crate) use tree::Tree;
 

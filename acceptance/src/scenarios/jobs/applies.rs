@@ -89,12 +89,32 @@ pub(super) fn run(context: &Context) -> Result<()> {
     );
     site.incus(&format!("exec {web} -- rm /data/stop"))?;
     site.ctl("run report")?;
+    expect_earlier_runs(&site)?;
 
     let state = site.workspace.state()?.to_string();
     ensure!(!state.contains("correct-horse"), "the state has a secret");
     site.workspace.destroy_after_empty_plan()?;
     let left = site.observer.instances("default")?;
     ensure!(left.is_empty(), "these instances are left: {left:?}");
+    Ok(())
+}
+
+/// Checks that the failed run of `migrate` is still on record, with its own output.
+fn expect_earlier_runs(site: &Site) -> Result<()> {
+    let runs = site.ctl_json("history --runs migrate")?;
+    let codes = runs.as_array().into_iter().flatten();
+    ensure!(codes.map(|run| &run["exit_code"]).eq(&[0, 3, 0]), "{runs}");
+    let id = runs[1]["id"].as_str().unwrap_or_default();
+    let printed = site.ctl(&format!("logs migrate --run {id}"))?;
+    ensure!(
+        printed.contains("no such table") && !printed.contains("waiting"),
+        "{printed}"
+    );
+    let table = site.ctl("history --runs")?;
+    ensure!(
+        table.contains("job report") && table.contains("it has failed with exit code 3"),
+        "{table}"
+    );
     Ok(())
 }
 

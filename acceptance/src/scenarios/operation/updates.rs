@@ -1,4 +1,4 @@
-//! Tests automatic updates from the lab's registry.
+//! Tests automatic updates and `homelabctl outdated` with the lab's registry.
 
 use std::fs;
 use std::thread::sleep;
@@ -71,6 +71,7 @@ pub(super) fn moving_tag(context: &Context) -> Result<()> {
         site.until("the status names the failed update", || {
             Ok(site.ctl("status")?.contains("allow-image web"))
         })?;
+        ensure!(site.ctl_json("outdated")?[0]["has_moved"] == true);
         sleep(CHECK_INTERVAL);
         site.workspace.expect_empty_plan()?;
 
@@ -101,6 +102,42 @@ pub(super) fn moving_tag(context: &Context) -> Result<()> {
     ensure!(
         !(state + &site.logs()).contains(TOPIC),
         "the receiver's URL is in the state or in a log"
+    );
+    Ok(())
+}
+
+pub(super) fn outdated(context: &Context) -> Result<()> {
+    let lab = Lab::up_with("outdated", 1, Incus::Os)?;
+    let mut registry = lab.registry()?;
+    let digest = registry.push("app", "1.9", "v1", "app v1")?;
+    // `migrate` writes the digest beside the tag.
+    let pinned = format!("app:1.9@{digest}\"");
+    let hcl = web(&registry.server()).replace("app:stable\", track = \"auto\"", &pinned);
+    let site = Site::empty(context, lab)?;
+    site.deploy(&hcl)?;
+    let printed = site.ctl("outdated")?;
+    ensure!(printed.contains("No app has a newer image"), "{printed}");
+
+    for tag in ["1.9", "1.8", "1.10", "2.0", "2.1-rc1", "3"] {
+        registry.push("app", tag, "v2", "app v2")?;
+    }
+    let printed = site.ctl("outdated")?;
+    let row = printed
+        .lines()
+        .nth(1)
+        .unwrap_or_default()
+        .split_whitespace();
+    ensure!(
+        row.eq("web app:1.9 new image 1.10 2.0".split(' ')),
+        "{printed}"
+    );
+    site.workspace.expect_empty_plan()?;
+
+    registry.stop()?;
+    let (has_succeeded, printed) = site.try_ctl("outdated")?;
+    ensure!(
+        !has_succeeded && printed.contains("can't check the image of app web"),
+        "{printed}"
     );
     Ok(())
 }

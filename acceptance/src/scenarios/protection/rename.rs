@@ -44,6 +44,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
             .ctl("status")?
             .contains("No app uses the volume data/db-data"))
     })?;
+    expect_leftovers(&site, &backup)?;
     site.ctl("restore notes --from db --yes")?;
     exec("notes", "grep -x later /data/sub/note")?;
 
@@ -63,7 +64,39 @@ pub(super) fn run(context: &Context) -> Result<()> {
         "{printed}"
     );
     site.ctl("backup notes")?;
+    let runs = site.ctl_json("history --runs notes")?;
+    let last = runs.as_array().and_then(|runs| runs.last());
+    ensure!(
+        last.is_some_and(|run| run["kind"] == "backup" && run["result"] == "succeeded"),
+        "{runs}"
+    );
     site.workspace.expect_empty_plan().map(drop)
+}
+
+/// Checks that the old name still leads to its volume and its backup, and that `df` counts the volume.
+fn expect_leftovers(site: &Site, backup: &str) -> Result<()> {
+    let listed = site.ctl_json("snapshots --destroyed")?;
+    let is_listed = listed[0]["object"] == "app db" && listed[0]["volumes"][0] == "db-data";
+    ensure!(
+        is_listed && listed[0]["backups"] != 0 && listed[1].is_null(),
+        "{listed}"
+    );
+    for (point, text) in [("db", "later"), (&format!("db {backup}"), "saved")] {
+        let printed = site.ctl(&format!("files {point} /data/sub/note"))?;
+        ensure!(printed.starts_with(text), "{printed}");
+    }
+    let (has_succeeded, printed) = site.try_ctl("snapshots typo --local")?;
+    ensure!(!has_succeeded && printed.contains("no app"), "{printed}");
+
+    let space = site.ctl_json("df")?;
+    let mut volumes = space["volumes"].as_array().into_iter().flatten();
+    let old = volumes.find(|volume| volume["name"] == "db-data");
+    ensure!(
+        old.is_some_and(|old| old["purpose"] == "unused" && old["used_bytes"].is_u64())
+            && space["pools"][0]["free_bytes"].is_u64(),
+        "{space}"
+    );
+    Ok(())
 }
 
 /// Returns the id of the first point of a kind that `command` lists.

@@ -1,9 +1,9 @@
-//! Prints the output of a job: that of its running run, or else of its last one.
+//! Prints the output of a job: that of its running run, of its last one, or of an earlier one.
 
 use std::io::{self, Write as _};
 
 use domain_fleet::job::JobRecord;
-use domain_fleet::job::record::Output;
+use domain_fleet::job::record::{Output, Run};
 use domain_fleet::store::Fleet;
 use reconcile::cluster::Cluster;
 use reconcile::{job, store};
@@ -90,8 +90,9 @@ impl JobOutput {
         let known = overlap(before, text);
         if known == 0 && output.is_truncated && !text.is_empty() {
             note(&format!(
-                "gap: only the last {} KiB of a run are kept.",
-                Output::LIMIT >> 10
+                "gap: only the last {} KiB of a run are kept, and {} KiB once another run has ended.",
+                Output::LIMIT >> 10,
+                Output::EARLIER_LIMIT >> 10
             ));
         }
         let lines = Vec::from_iter(text[known..].lines());
@@ -104,6 +105,42 @@ impl JobOutput {
         }
         Ok(())
     }
+}
+
+/// Prints the run with this number, unless it is the current one. Returns whether it has printed it.
+pub(super) async fn print_ended(
+    cluster: &Cluster,
+    name: &str,
+    number: u64,
+    tail: Option<usize>,
+) -> Result<bool> {
+    let fleet = store::read_fleet(cluster).await?;
+    let found = (fleet.jobs.get(name))
+        .and_then(|job| Some((job, job.runs.all().find(|run| run.number == number)?)));
+    let (job, run) = found.ok_or_else(|| {
+        format!("job {name} has no run {number} on record. `homelabctl history --runs {name}` lists its runs")
+    })?;
+    if job.runs.current.as_ref() == Some(run) {
+        return Ok(false);
+    }
+    let mut outputs = job.output.iter().flat_map(Output::all);
+    match outputs.find(|output| output.run == number) {
+        Some(output) => JobOutput::new(name).write(output, true, tail)?,
+        None => note("this run has no output on record."),
+    }
+    note_outcome(name, run)?;
+    Ok(true)
+}
+
+pub(super) fn note_outcome(name: &str, run: &Run) -> Result<()> {
+    if let Some((outcome, at)) = run.outcome().zip(run.ended_at()) {
+        let time = jiff::Timestamp::from_millisecond(at.0)?;
+        note(&format!(
+            "{time:.0} run {} of job {name} {outcome}.",
+            run.number
+        ));
+    }
+    Ok(())
 }
 
 /// Returns the length of the beginning of `new` with which `old` ends. Both are the last whole lines of a growing text.

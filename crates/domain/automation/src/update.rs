@@ -8,6 +8,7 @@ mod decide;
 pub(crate) mod report;
 #[cfg(test)]
 mod tests;
+pub mod versions;
 mod volumes;
 
 use domain_fleet::store::Fleet;

@@ -4,6 +4,7 @@
 pub mod forecast;
 pub mod mounts;
 pub mod pools;
+pub mod space;
 
 use std::collections::BTreeMap;
 
@@ -73,6 +74,10 @@ pub struct AppUsage {
 }
 
 impl Fill {
+    pub fn free(self) -> u64 {
+        self.total.saturating_sub(self.used)
+    }
+
     pub fn percent(self) -> u64 {
         self.used
             .saturating_mul(100)

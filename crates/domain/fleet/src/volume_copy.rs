@@ -87,6 +87,15 @@ impl StoredVolume {
         self.pool == pool && self.name == name && self.member == member.unwrap_or_default()
     }
 
+    /// Returns the app or the stack whose data the volume holds.
+    pub fn owner(&self) -> Option<Unit> {
+        let value = |key| self.config.get(key).cloned();
+        let of_copy = value(DATA_OF).and_then(|key| Unit::parse(&key));
+        of_copy
+            .or(value(key::APP).map(Unit::App))
+            .or(value(domain_spec::stack::KEY).map(Unit::Stack))
+    }
+
     /// Returns the command with which a user deletes the volume, in backticks.
     pub fn delete_command(&self) -> String {
         let Self {

@@ -9,6 +9,7 @@ pub mod autostart;
 pub mod backup;
 pub mod catalog;
 pub mod collector;
+pub mod destroyed;
 pub mod disposal;
 pub mod duty;
 pub mod failed_upgrade;

@@ -2,6 +2,7 @@
 
 mod auth;
 mod config;
+mod tags;
 
 use http::header::{ACCEPT, AUTHORIZATION, HeaderValue};
 use http::{HeaderMap, Method, StatusCode};

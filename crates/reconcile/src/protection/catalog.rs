@@ -1,11 +1,14 @@
 //! Reads the points (snapshots, copies, rescue volumes and backups) that a unit can be restored from. Also removes the
 //! records of copies that no longer exist.
 
+use std::collections::BTreeMap;
+
 use domain_fleet::data::point::{Point, PointKind};
 use domain_fleet::site::Site;
 use domain_fleet::unit::Unit;
 use domain_fleet::volume_copy::StoredVolume;
 use domain_protection::catalog::Catalog;
+use domain_protection::destroyed::{self, Leftovers};
 
 use super::{backup, record};
 use crate::cluster::Cluster;
@@ -14,7 +17,7 @@ use crate::error::Error;
 use crate::observe::stored;
 use crate::protection::moves;
 use crate::volume::copies;
-use crate::{clock, store};
+use crate::{clock, snapshot, store};
 
 /// Returns the snapshots, copies and volumes that still exist: those of the unit, or those under the name `from`.
 pub async fn read(cluster: &Cluster, unit: &Unit, from: Option<&str>) -> Result<Catalog, Error> {
@@ -42,6 +45,28 @@ pub async fn add_backups(context: &Context, catalog: &mut Catalog) -> Result<(),
         catalog.add_backups(Box::pin(backup::list(context, &catalog.site, &catalog.unit)).await?);
     }
     Ok(())
+}
+
+/// Returns what destroyed apps and stacks have left in the cluster, and with `with_backups` in the fleet's repositories.
+pub async fn leftovers(
+    context: &Context,
+    with_backups: bool,
+) -> Result<BTreeMap<Unit, Leftovers>, Error> {
+    let cluster = &context.cluster;
+    let snapshot = snapshot::read_basic(cluster).await?;
+    let snapshot = snapshot.with_volumes(cluster).await?;
+    let (fleet, mut backups) = (&snapshot.fleet, Vec::new());
+    for unit in destroyed::repository_users(fleet) {
+        if with_backups {
+            let site = moves::site(cluster, &unit).await?;
+            backups.extend(Box::pin(backup::list(context, &site, &unit)).await?);
+        }
+    }
+    Ok(destroyed::leftovers(
+        fleet,
+        &snapshot.stored_volumes,
+        &backups,
+    ))
 }
 
 /// Whether `holder` is known to have lost the snapshot of `point`.

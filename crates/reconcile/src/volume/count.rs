@@ -23,17 +23,27 @@ pub(crate) async fn counted_bytes(
     limit: u64,
 ) -> Result<u64, Error> {
     // Some versions of Incus answer with an error instead of 0.
-    let mut bytes = used_bytes(cluster, at).await.unwrap_or(0);
+    let bytes = used_bytes(cluster, at).await.unwrap_or(0);
     if bytes > 0 || is_root_disk(at.name) {
         return Ok(bytes);
     }
+    file_bytes(cluster, at, |bytes| bytes <= limit).await
+}
+
+/// Adds up the sizes of a volume's files, for as long as `continues` accepts the total.
+pub(crate) async fn file_bytes(
+    cluster: &Cluster,
+    at: Location<'_>,
+    continues: impl Fn(u64) -> bool,
+) -> Result<u64, Error> {
+    let mut bytes = 0_u64;
     for (request, top) in ways_in(cluster, at).await? {
         let session = SftpSession::new(cluster.client.open_stream(request).await?).await;
         let session = session.map_err(|error| {
             Error::refused(format!("can't read the volume {}: {error}", at.name))
         })?;
         let mut folders = vec![top];
-        while let Some(folder) = folders.pop().filter(|_| bytes <= limit) {
+        while let Some(folder) = folders.pop().filter(|_| continues(bytes)) {
             // The app may have deleted the folder meanwhile.
             for entry in session.read_dir(&folder).await.into_iter().flatten() {
                 bytes = bytes.saturating_add(entry.metadata().len().max(BLOCK));

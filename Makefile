@@ -54,7 +54,7 @@ stories: ## Play new stories that mix all operations and faults, with the real a
 # `make check` fails while one of these pages is stale. The provider's tests come last, because they check the links of all pages.
 docs: ## Regenerate the reference pages in docs/ from the schemas, the examples and the help of homelabctl
 	@UPDATE_DOCS=1 cargo test --workspace --test operations --quiet
-	@UPDATE_DOCS=1 cargo test --workspace --bin homelabctl --quiet reference::
+	@UPDATE_DOCS=1 cargo test --workspace --lib --quiet reference::the_page
 	@UPDATE_DOCS=1 cargo test --workspace --bin terraform-provider-homelab --quiet docs::tests
 
 install: ## Install the provider, homelabctl and the modules [PLUGINS=~/.terraform.d/plugins] [BIN=~/.local/bin] [PROFILE=release]

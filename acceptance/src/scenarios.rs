@@ -8,6 +8,7 @@ pub(crate) mod appliances;
 pub(crate) mod auto_failover;
 pub(crate) mod chores;
 mod collector;
+mod console;
 pub(crate) mod containers;
 mod contract;
 pub(crate) mod convert_compose;
@@ -167,6 +168,7 @@ pub fn all() -> Vec<Scenario> {
         preseed::SCENARIOS,
         tunnel::SCENARIOS,
         virtual_machines::SCENARIOS,
+        console::SCENARIOS,
         devices::SCENARIOS,
         appliances::SCENARIOS,
         simulator::SCENARIOS,

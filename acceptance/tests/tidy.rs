@@ -46,7 +46,11 @@ const CRATES: [(&str, &[&str]); 17] = [
             "tfplugin",
         ],
     ),
-    ("agent", &["domain", "incus", "reconcile", "status"]),
+    // The console runs the commands of `homelabctl`.
+    (
+        "agent",
+        &["domain", "homelabctl", "incus", "reconcile", "status"],
+    ),
     ("device", &["domain", "nats"]),
     (
         "cli",
@@ -74,7 +78,7 @@ const FLOORS: [&str; 6] = [
     "workload network_lease networking hosts health needs stack_app joiner preflight rollout",
     "protection operation",
     "app stack job trust member",
-    "update reboot shutdown recovery notify status usage uninstall self_test doctor agent",
+    "update reboot shutdown recovery notify status usage uninstall self_test doctor agent console",
 ];
 
 /// The files of `reconcile` that import a module above them, each with that module. Don't add to them.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use domain_automation::agent::event::AgentEvent;
+use domain_fleet::store::access::Access;
 use domain_fleet::store::entry::{Kind, RevisionName};
 use domain_fleet::store::fence::FenceRecord;
 use domain_fleet::store::hold::Hold;
@@ -138,6 +139,7 @@ fn classify(event: &Event, settings: &Settings) -> Option<AgentEvent> {
                 {
                     AgentEvent::Changed
                 }
+                ("deleted", _) if Access::subject_of(&name).is_some() => AgentEvent::Changed,
                 _ => Hold::subject_of(&name).map(|_| AgentEvent::Changed)?,
             }
         }

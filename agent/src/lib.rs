@@ -1,8 +1,10 @@
 //! The agent. `controller` repairs apps, `address` answers for their addresses, `health` checks them,
 //! `network_lease` lets them fail over, `firewall` restores their rules, and `reporter` tells people about them.
+//! `console` lets them act, in processes of its own.
 
 mod address;
 mod bridge;
+pub mod console;
 mod controller;
 mod events;
 mod firewall;

@@ -10,7 +10,7 @@ use domain_automation::notify::NOTIFY_TEST;
 use domain_machines::member::raft::REMOVE_RAFT_NODE;
 use domain_spec::app::agent::{INSTANCE_VARIABLE, OWN_SOCKETS, VERSION};
 use domain_workloads::address::HAND_OVER;
-use homelab_agent::{Config, LinuxHost, STATUS_PAGE};
+use homelab_agent::{Config, LinuxHost, STATUS_PAGE, console};
 use reconcile::cluster::Settings;
 use reconcile::member::raft;
 use rustix::process::Signal;
@@ -18,8 +18,18 @@ use tokio::signal::unix::{SignalKind, signal};
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::prelude::*;
 
+fn main() -> io::Result<ExitCode> {
+    let mut arguments = std::env::args();
+    if arguments.next().as_deref() != Some(console::WORKER) {
+        return run();
+    }
+    console::prepare_worker()?;
+    incus::roots::add_bundled(webpki_root_certs::TLS_SERVER_ROOT_CERTS);
+    Ok(homelabctl::work_for_console(arguments.next()))
+}
+
 #[tokio::main(flavor = "current_thread")]
-async fn main() -> io::Result<ExitCode> {
+async fn run() -> io::Result<ExitCode> {
     let variable = |name: &str| std::env::var(format!("HOMELAB_{}", name.to_uppercase())).ok();
     let level = variable("log").and_then(|level| level.parse().ok());
     init_log(level.unwrap_or(LevelFilter::INFO));
@@ -33,6 +43,9 @@ async fn main() -> io::Result<ExitCode> {
             .await
             .map(|()| ExitCode::SUCCESS);
     }
+    if program == console::FRONT {
+        return console::serve_front().await.map(|()| ExitCode::SUCCESS);
+    }
     let Ok(instance) = std::env::var(INSTANCE_VARIABLE) else {
         tracing::error!(
             "homelab-agent {VERSION} can't be started by hand. Declare a homelab_app with type = \"agent\" and run `tofu apply`."
@@ -45,6 +58,11 @@ async fn main() -> io::Result<ExitCode> {
         sockets: OWN_SOCKETS.map(Into::into).into(),
         settings: Settings::read(variable),
     };
+    if program == console::GATE {
+        return console::serve_gate(config)
+            .await
+            .map(|()| ExitCode::SUCCESS);
+    }
     if Path::new(NOTIFY_TEST).ends_with(&program) {
         return Ok(exit_code(homelab_agent::send_test(&config).await));
     }

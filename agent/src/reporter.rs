@@ -1,4 +1,4 @@
-//! Builds the fleet's report after each pass, for the status page and for notifications. It waits for neither of them.
+//! Builds the fleet's report after each pass, for the status page, the console and notifications. It waits for none of them.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -26,6 +26,7 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use crate::Config;
+use crate::console::Feed;
 use crate::notify::Notifier;
 use crate::page::Page;
 use crate::usage::Sampler;
@@ -44,6 +45,9 @@ const CERTIFICATE_REFRESH: Duration = Duration::from_secs(15 * 60);
 pub(crate) struct Reporter {
     status: AgentStatus,
     page: Page,
+    has_status_page: bool,
+    /// `None` while the console is off.
+    feed: Option<Feed>,
     notifier: Notifier,
     usage: Sampler,
     is_recovering: watch::Sender<bool>,
@@ -78,6 +82,8 @@ impl Reporter {
         Self {
             status,
             page: Page::start(health),
+            has_status_page: false,
+            feed: None,
             usage: Sampler::start(is_recovering.subscribe()),
             is_recovering,
             notifier: Notifier::start(config.instance.clone(), nic),
@@ -102,9 +108,11 @@ impl Reporter {
     ) -> Duration {
         let settings = view.fleet.agent_settings();
         let port = settings.and_then(|settings| settings.status_port);
+        let console = settings.and_then(|settings| settings.console.as_ref());
+        let has_page = port.is_some() || console.is_some();
         let is_acting = matches!(pass.role, Role::Act(_));
-        let is_needed = port.is_some()
-            || is_acting && settings.is_some_and(|settings| settings.notify.is_some());
+        let is_needed =
+            has_page || is_acting && settings.is_some_and(|settings| settings.notify.is_some());
         self.is_recovering.send_replace(pass.is_recovering);
         self.wants_volumes
             .send_replace(is_needed.then(|| cluster.clone()));
@@ -130,7 +138,7 @@ impl Reporter {
         self.notifier
             .update(cluster, view, report.as_ref().filter(|_| is_acting));
 
-        let fleet = report.filter(|_| port.is_some()).map(|report| {
+        let fleet = report.filter(|_| has_page).map(|report| {
             FleetStatus::new(view, &report, report.summary(None), None).without_output()
         });
         let is_changing = fleet
@@ -139,17 +147,24 @@ impl Reporter {
         let status = &mut self.status;
         (status.member, status.is_acting, status.passes) =
             (pass.own.member.clone(), is_acting, status.passes + 1);
-        let declared = settings.and_then(|one| one.status_hosts.clone());
-        status.hosts = declared.or_else(|| {
-            let machines = view.apps.get(pass.app.as_str()).into_iter();
-            let names = machines
-                .flat_map(Observation::machines)
-                .chain(["localhost"]);
-            Some(names.map(str::to_owned).collect())
+        let machines = view.apps.get(pass.app.as_str()).into_iter();
+        let names = machines
+            .flat_map(Observation::machines)
+            .chain(["localhost"]);
+        let names = Vec::from_iter(names.map(str::to_owned));
+        self.feed = console.map(|settings| Feed {
+            status: AgentStatus::default(),
+            hosts: [&settings.hosts[..], &names].concat(),
+            settings: settings.clone(),
+            keys: view.fleet.console_keys.clone(),
         });
+        let declared = settings.and_then(|one| one.status_hosts.clone());
+        status.hosts = declared.or(Some(names));
         (status.read_error, status.fleet) = (None, fleet);
-        self.page.configure(cluster, view, pass, port);
-        self.page.show(&self.status);
+        self.has_status_page = port.is_some();
+        let ports = [port, console.map(|settings| settings.port)];
+        self.page.configure(cluster, view, pass, ports);
+        self.show();
         if is_changing {
             CHANGE_REFRESH
         } else {
@@ -162,8 +177,16 @@ impl Reporter {
         let status = &mut self.status;
         (status.is_acting, status.failed_passes) = (false, status.failed_passes + 1);
         status.read_error = Some(without_output(error).to_owned());
-        self.page.show(&self.status);
+        self.show();
         self.notifier.on_failure(error);
+    }
+
+    fn show(&mut self) {
+        if let Some(feed) = &mut self.feed {
+            feed.status.clone_from(&self.status);
+        }
+        let status = self.has_status_page.then_some(&self.status);
+        self.page.show(status, self.feed.as_ref());
     }
 }
 

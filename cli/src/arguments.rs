@@ -4,6 +4,7 @@ use std::ffi::OsString;
 
 use clap::{Command, FromArgMatches as _};
 
+use crate::fleet::Intent;
 use crate::{Cli, help};
 
 /// Each of these takes one value.
@@ -12,15 +13,19 @@ pub(crate) const CONNECTION: [&str; 4] = ["--remote", "--endpoint", "--project",
 /// `words` begins with the name of the program.
 pub(crate) fn parse(
     words: impl IntoIterator<Item = impl Into<OsString>>,
-) -> Result<Cli, clap::Error> {
-    let (command, mut words) = (
+) -> Result<(Cli, Option<Intent>), clap::Error> {
+    let (mut command, mut words) = (
         help::command(),
         Vec::from_iter(words.into_iter().map(Into::into)),
     );
     if let Some((_, arguments)) = words.split_first_mut() {
         move_connection(&command, arguments);
     }
-    Cli::from_arg_matches(&command.try_get_matches_from(words)?)
+    let matches = command.try_get_matches_from_mut(words)?;
+    Ok((
+        Cli::from_arg_matches(&matches)?,
+        Intent::of(&command, &matches),
+    ))
 }
 
 /// Moves leading options of the connection behind the command and its subcommand.
@@ -50,7 +55,7 @@ mod tests {
     use super::*;
 
     fn parse_line(line: &str) -> Result<Cli, clap::Error> {
-        parse(["homelabctl"].into_iter().chain(line.split(' ')))
+        parse(["homelabctl"].into_iter().chain(line.split(' '))).map(|(cli, _)| cli)
     }
 
     #[test]

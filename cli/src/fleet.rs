@@ -1,7 +1,9 @@
 //! The commands that talk to a cluster or to devices. They need no running agent, because all data is in Incus or NATS.
 
 mod apps;
+mod audit;
 mod connection;
+mod console;
 mod cp;
 mod data;
 #[cfg(target_os = "linux")]
@@ -43,10 +45,13 @@ mod terminal;
 mod text;
 mod tofu;
 mod uninstall;
+#[cfg(target_os = "linux")]
+pub(crate) mod worker;
 
 use std::error::Error;
 use std::io::{self, Write as _};
 use std::process::ExitCode;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
@@ -60,11 +65,15 @@ use reconcile::store::hold;
 use reconcile::{agent, clock, store};
 
 use apps::Apps;
+pub(crate) use audit::Intent;
 use connection::Connection;
 pub(crate) use connection::cluster_of;
 pub(crate) use names::Names;
 
 type Result<T, E = Box<dyn Error>> = std::result::Result<T, E>;
+
+/// Set while the command runs for the console of an agent, to the member of that agent.
+static CONSOLE: OnceLock<Option<String>> = OnceLock::new();
 
 #[derive(Subcommand)]
 pub(crate) enum Command {
@@ -235,6 +244,9 @@ pub(crate) enum Command {
     ///
     /// The command refuses while the fleet has an app or a stack. It first prints what it will delete.
     Uninstall(uninstall::Uninstall),
+    /// Manage the keys of the console, and read the audit trail
+    #[command(subcommand)]
+    Console(console::Command),
     /// Manage the agents
     #[command(subcommand)]
     Agent(Agent),
@@ -264,11 +276,11 @@ pub(crate) struct Target {
 }
 
 /// Runs a command, prints its result, and returns the exit code.
-pub(crate) fn run(command: Command) -> Result<ExitCode> {
+pub(crate) fn run(command: Command, intent: Option<Intent>) -> Result<ExitCode> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
-    let result = runtime.block_on(async {
+    let result = runtime.block_on(audit::record(intent, async {
         let text = match command {
             Command::Status(args) => return Box::pin(status::run(args)).await,
             Command::Migrate(args) => return Box::pin(migrate::run(args)).await,
@@ -330,11 +342,12 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
             Command::FenceConfirm(args) => failure::confirm(args).await?,
             Command::ReleaseLeases(args) => release::run(args)?,
             Command::NotifyTest(connection) => notify::test(&connection.cluster()?).await?,
+            Command::Console(command) => Box::pin(console::run(command)).await?,
             Command::Agent(Agent::Deploy(connection)) => deploy(&connection.cluster()?).await?,
         };
         writeln!(io::stdout(), "{text}")?;
         Ok(ExitCode::SUCCESS)
-    });
+    }));
     if let Err(error) = runtime.block_on(connection::first_contact::pin()) {
         writeln!(
             io::stderr(),

@@ -30,7 +30,7 @@ const GROUPS: [(&str, &str); 7] = [
         "Machines and devices",
         "cert image recovery-keys tunnel device",
     ),
-    ("The fleet", "agent sync notify-test uninstall"),
+    ("The fleet", "agent console sync notify-test uninstall"),
 ];
 
 /// Each example begins with its command.
@@ -92,6 +92,11 @@ const EXAMPLES: &[&str] = &[
     "reboot --all --dry-run",
     "release-leases m1",
     "shutdown",
+    "console link phone --role operate,fence",
+    "console link prometheus --print-key",
+    "console list",
+    "console revoke phone",
+    "console audit",
     "cert new --name home --output keys",
     "image write --seed m1.tar --base IncusOS.img.gz --output m1.img",
     "recovery-keys",

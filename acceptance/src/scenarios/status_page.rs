@@ -1,13 +1,13 @@
 //! Tests the agent's status page in a real browser, and its metrics in a real Prometheus.
 
 mod alerts;
-mod browser;
+pub(crate) mod browser;
 mod cluster;
 pub(crate) mod fleets;
 mod looks;
 mod network;
 pub(crate) mod page_process;
-mod prometheus;
+pub(crate) mod prometheus;
 pub(crate) mod server;
 
 use std::time::Duration;
@@ -45,7 +45,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "status-page",
         needs: &[Need::Incus7],
         seconds: 45,
-        tier: Tier::Test,
+        tier: Tier::Scenarios,
         run: server::run,
     },
     Scenario {

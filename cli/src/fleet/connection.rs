@@ -56,6 +56,15 @@ impl Connection {
         Ok((connect(config.or(file))?, warnings))
     }
 
+    /// Like [`Self::cluster`], for a second client of the same command: it prints no warning, and pins no fingerprint.
+    pub(super) fn second_cluster(self) -> Result<Cluster> {
+        let config = self.config()?;
+        if config.names_server() {
+            return connect(config);
+        }
+        connect(config.or(default_server::Surroundings::read()?.choose().0))
+    }
+
     /// Merges the flags, the variables and the project's file.
     pub(super) fn config(self) -> Result<ClusterConfig> {
         self.config_in(Path::new(""))

@@ -47,12 +47,12 @@ pub(super) async fn run(args: Df) -> Result<String> {
         )?);
     }
     let mut tables = vec![table(
-        ["MEMBER", "POOL", "SIZE", "USED", "FREE", "FULL"],
+        ["MEMBER", "POOL", "FREE", "FULL", "USED", "SIZE"],
         pools.map(pool_cells),
     )];
     if !space.volumes.is_empty() {
         tables.push(table(
-            ["MEMBER", "POOL", "VOLUME", "OF", "PURPOSE", "USED"],
+            ["VOLUME", "USED", "PURPOSE", "OF", "MEMBER", "POOL"],
             space.volumes.iter().map(volume_cells),
         ));
     }
@@ -67,10 +67,10 @@ fn pool_cells((member, pool, fill): Pool<'_>) -> [String; 6] {
     [
         member.clone(),
         pool.clone(),
-        size(fill.total),
-        size(fill.used),
         size(fill.free()),
         format!("{}%", fill.percent()),
+        size(fill.used),
+        size(fill.total),
     ]
 }
 
@@ -81,12 +81,12 @@ fn volume_cells(volume_space: &VolumeSpace) -> [String; 6] {
         ""
     };
     [
+        Some(volume_space.name.clone()),
+        (volume_space.used_bytes).map(|bytes| format!("{over}{}", size(bytes))),
+        Some(volume_space.purpose.clone()),
+        volume_space.object.clone(),
         volume_space.member.clone(),
         Some(volume_space.pool.clone()),
-        Some(volume_space.name.clone()),
-        volume_space.object.clone(),
-        Some(volume_space.purpose.clone()),
-        (volume_space.used_bytes).map(|bytes| format!("{over}{}", size(bytes))),
     ]
     .map(|cell| cell.unwrap_or_else(|| "-".to_owned()))
 }

@@ -32,6 +32,9 @@ pub(crate) struct WhatIf {
 pub(crate) struct FenceConfirm {
     /// The name of the member
     member: String,
+    /// Only print what would happen to each app
+    #[arg(long)]
+    dry_run: bool,
     /// Don't ask for the member's name
     #[arg(short, long)]
     yes: bool,
@@ -116,7 +119,24 @@ pub(super) async fn confirm(args: FenceConfirm) -> Result<String> {
     let mut lines = vec![format!(
         "Confirm only if you have seen that {member} is off. If it runs, an app may run twice and damage its data."
     )];
-    if !recovery::reaches_members(&snapshot, recovery::probe).await {
+    // An agent reaches its own member even if that member forwards none of its packets.
+    let own = super::CONSOLE.get().map(|own| {
+        snapshot
+            .listing
+            .urls
+            .get(own.as_deref().unwrap_or_default())
+    });
+    let probe = async |address: String| match own.flatten() {
+        Some(url) if url.strip_prefix("https://") == Some(&address) => recovery::Answer::Nothing,
+        _ => recovery::probe(address).await,
+    };
+    if !recovery::reaches_members(&snapshot, probe).await {
+        if own.is_some() {
+            return Err(format!(
+                "this agent reaches no other member, so it can't check whether {member} still runs. Use the console of another member, or run `homelabctl fence-confirm {member}`"
+            )
+            .into());
+        }
         lines.insert(0, format!(
             "Nothing has checked whether {member} still runs, because this computer reaches no member at its cluster address."
         ));
@@ -150,6 +170,9 @@ pub(super) async fn confirm(args: FenceConfirm) -> Result<String> {
         }
     }
     text::print(lines.into_iter().chain(disks))?;
+    if args.dry_run {
+        return Ok("This was a dry run. Nothing was changed.".to_owned());
+    }
     text::confirm(member, args.yes)?;
     let deadline = Deadline::new(Default::default(), Duration::MAX);
     recovery::confirm(&Context::new(&cluster, &deadline), member, recovery::probe).await?;

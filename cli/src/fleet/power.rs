@@ -146,6 +146,18 @@ async fn run(args: Power, action: Action, waits: bool) -> Result<String> {
         let record = super::migrate::journal::read()?;
         refusals.extend(apps.iter().find_map(|app| record.check_start(app).err()));
     }
+    // The console can't read the journal of `migrate`, whose old containers may still run.
+    let is_new = |app: &&String| {
+        snapshot
+            .fleet
+            .first_stops
+            .contains_key(&snapshot.fleet.unit_of(app))
+    };
+    if action != Action::Stop && super::CONSOLE.get().is_some() {
+        refusals.extend(apps.iter().filter(is_new).map(|app| {
+            format!("app {app} has never run, and waits for its data. Start it with `homelabctl`")
+        }));
+    }
     refusals.dedup();
     if !refusals.is_empty() {
         return Err(format!("{}. Nothing was changed", refusals.join("; ")).into());
@@ -196,7 +208,7 @@ async fn run(args: Power, action: Action, waits: bool) -> Result<String> {
     }
     apps.retain(|app| !with_agent.contains(app));
     let sequence = Sequence::new(&snapshot.fleet, &units, &apps, action);
-    let offers_agent = waits && snapshot.fleet.agent().is_some();
+    let offers_agent = waits && super::CONSOLE.get().is_none() && snapshot.fleet.agent().is_some();
     let spinner = Steps::begin(&match (action, &apps[..]) {
         (Action::Stop, _) => "Waiting for the stop".to_owned(),
         (_, [app]) => format!("Waiting until it is healthy; see `homelabctl logs {app} -f`"),

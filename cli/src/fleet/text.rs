@@ -12,11 +12,15 @@ const WIDTH: usize = 80;
 
 /// Joins lines, and breaks the long ones between words. Strips control characters, which could be escape sequences.
 pub(super) fn wrap(lines: impl IntoIterator<Item = String>) -> String {
+    // A browser breaks the lines itself.
+    let width = super::CONSOLE
+        .get()
+        .map_or(WIDTH, |_| usize::from(u16::MAX));
     let fill = |line: String| {
         let line = plain(&line);
         let indent = &line[..line.len() - line.trim_start().len()];
         // A name or a path stays whole, so that the user can copy it.
-        let options = Options::new(WIDTH)
+        let options = Options::new(width)
             .initial_indent(indent)
             .subsequent_indent(indent)
             .break_words(false)

@@ -9,6 +9,7 @@ pub mod agent;
 pub mod app;
 pub mod clock;
 pub mod cluster;
+pub mod console;
 pub mod context;
 pub mod devices;
 pub mod doctor;

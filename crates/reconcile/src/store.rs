@@ -4,12 +4,14 @@
 //! A writer claims a revision number by creating its profile and then checking that no higher one exists. `If-Match` is
 //! not used, because two writers within milliseconds both succeed.
 
+pub mod audit;
 pub mod history;
 pub mod hold;
 pub(crate) mod holder;
 pub(crate) mod job;
 pub(crate) mod kept_disks;
 pub mod lead;
+mod log;
 pub(crate) mod note;
 pub mod project;
 pub(crate) mod run;

@@ -1,4 +1,5 @@
 // Refreshes the status page in place, and filters its apps. The page also works without this script.
+// The console uses `patch` and `applyFilter` too.
 "use strict";
 
 const REFRESH_MS = 5000;
@@ -23,7 +24,8 @@ function keyOf(node) {
 
 // Makes `node` equal to `fresh`. It keeps every node that it can, and with them the focus, selection and scroll position.
 function patch(node, fresh) {
-  if (node.isEqualNode(fresh)) return;
+  // The console fills an element with `data-keep` itself.
+  if (node.isEqualNode(fresh) || node.dataset?.keep !== undefined) return;
   if (node.nodeType !== Node.ELEMENT_NODE) {
     node.nodeValue = fresh.nodeValue;
     return;
@@ -131,4 +133,4 @@ document.addEventListener("pointerover", ({ target }) => {
   if (target.dateTime) target.title = new Date(target.dateTime).toLocaleString();
 });
 
-setTimeout(refresh, REFRESH_MS);
+if (document.body.dataset.source) setTimeout(refresh, REFRESH_MS);

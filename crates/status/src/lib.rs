@@ -1,6 +1,7 @@
 //! The status of a fleet as JSON, as a web page and as metrics. This crate sends no request to Incus.
 
 mod collect;
+pub mod console;
 mod device;
 #[cfg(test)]
 mod fixture;

@@ -34,6 +34,12 @@ pub(crate) fn render(status: &AgentStatus, now: Timestamp) -> Result<String, fmt
         add_apps(&mut registry, &fleet.apps);
         jobs::add(registry.sub_registry_with_prefix("job"), &fleet.jobs);
         add_syncs(&mut registry, &fleet.syncs);
+        let newer = status.newer_images.iter();
+        registry.register(
+            "app_has_newer_image",
+            "1 for each app that has a newer image",
+            Gauges::from_iter(newer.map(|one| ([("app", one.app.clone())], 1))),
+        );
         usage::add(&mut registry, &status.usage);
         add_copies(
             registry.sub_registry_with_prefix("copy"),

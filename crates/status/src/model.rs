@@ -30,9 +30,21 @@ pub struct AgentStatus {
     /// Sampled once a minute.
     #[serde(default)]
     pub usage: domain_automation::usage::Usage,
+    /// Only the console looks for them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub newer_images: Vec<NewerImage>,
     /// The host names of the page. `None` until the agent has read the fleet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hosts: Option<Vec<String>>,
+}
+
+/// What `homelabctl outdated` says about an app that has a newer image.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewerImage {
+    pub app: String,
+    pub has_moved: bool,
+    pub minor: Option<String>,
+    pub major: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,5 +1,6 @@
 //! Renders the status page. The templates are in `templates/`, and escape every value.
 
+mod console;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -9,9 +10,12 @@ mod usage;
 use std::collections::BTreeMap;
 
 use askama::Template;
+use domain_automation::console::View;
 use jiff::Timestamp;
 
+pub(crate) use self::console::{console_asset, render_view};
 use self::tone::Tone;
+use crate::console::Viewer;
 use crate::model::{App, AppState, DataCopy, Finding, Job, MemberState};
 use crate::{AgentStatus, FleetStatus};
 
@@ -22,15 +26,7 @@ const MAX_UNFOLDED_APPS: usize = 24;
 const MAX_UNFOLDED_ITEMS: usize = 6;
 
 pub(crate) fn render(status: &AgentStatus, now: Timestamp) -> askama::Result<String> {
-    let current = status.current_fleet(now);
-    Page {
-        status,
-        shares: usage::Shares::new(&status.usage),
-        now,
-        is_current: current.is_some(),
-        tone: current.map_or(Tone::Unknown, Tone::of_fleet),
-    }
-    .render()
+    Page::new(status, now).render()
 }
 
 /// Returns the content type and the content of a file that the page loads.
@@ -63,9 +59,25 @@ struct Page<'a> {
     is_current: bool,
     shares: usage::Shares<'a>,
     tone: Tone,
+    /// `None` on the open status page.
+    viewer: Option<&'a Viewer>,
+    view: &'a View,
 }
 
-impl Page<'_> {
+impl<'a> Page<'a> {
+    fn new(status: &'a AgentStatus, now: Timestamp) -> Self {
+        let current = status.current_fleet(now);
+        Self {
+            status,
+            shares: usage::Shares::new(&status.usage),
+            now,
+            is_current: current.is_some(),
+            tone: current.map_or(Tone::Unknown, Tone::of_fleet),
+            viewer: None,
+            view: &View::Overview,
+        }
+    }
+
     /// Returns the first sentence. The summary of outdated data would mislead, so it gives way.
     fn headline(&self) -> String {
         match (&self.status.fleet, &self.status.read_error) {

@@ -1,8 +1,8 @@
 //! Serves HTTP on connections that the caller has accepted, and limits what one visitor can use.
 
-mod host;
-mod routes;
-mod sender;
+pub(crate) mod host;
+pub(crate) mod routes;
+pub(crate) mod sender;
 #[cfg(test)]
 mod tests;
 
@@ -17,7 +17,7 @@ use http::header::CONNECTION;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
-use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWrite, BufReader};
+use tokio::io::{AsyncRead, AsyncWrite, BufReader};
 use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 use tokio::time::timeout;
@@ -28,9 +28,9 @@ use crate::AgentStatus;
 const MAX_CONNECTIONS: usize = 64;
 const MAX_REQUESTS_PER_CONNECTION: usize = 100;
 /// Browsers send the cookies of all ports of a host, so a request can be long.
-const MAX_HEADER_BYTES: usize = 16 * 1024;
+pub(crate) const MAX_HEADER_BYTES: usize = 16 * 1024;
 /// The time in which a visitor must read an answer and send the next request, or send the first one.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The web server of the status page. Its clones share the status and the limits.
 #[derive(Clone, Default)]
@@ -62,10 +62,8 @@ impl Server {
 }
 
 async fn answer(routes: Arc<Mutex<Routes>>, stream: impl AsyncRead + AsyncWrite + Unpin) {
-    let (mut stream, mut line) = (BufReader::new(stream), String::new());
-    let mut head = (&mut stream).take(sender::MAX_LINE_BYTES);
-    let _ = timeout(REQUEST_TIMEOUT, head.read_line(&mut line)).await;
-    if !sender::is_private(&line) {
+    let mut stream = BufReader::new(stream);
+    if sender::read(&mut stream).await.is_none() {
         return;
     }
     let requests = AtomicUsize::new(0);
@@ -94,6 +92,6 @@ async fn answer(routes: Arc<Mutex<Routes>>, stream: impl AsyncRead + AsyncWrite 
     }
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -19,6 +19,7 @@ pub(super) const ORDER: &[&str] = &[
     "jobs",
     "upgrades",
     "daily-chores",
+    "console",
     "backups",
     "failures",
     "monitoring",

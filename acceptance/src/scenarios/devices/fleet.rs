@@ -36,10 +36,10 @@ pub(crate) struct Fleet {
     nats_config: String,
     pub(super) registry: Registry,
     homelabctl: PathBuf,
-    pub(super) lab: Lab,
+    pub(crate) lab: Lab,
 }
 
-pub(super) fn password(user: &str) -> String {
+pub(crate) fn password(user: &str) -> String {
     format!("7-password-of-{user}")
 }
 
@@ -68,7 +68,11 @@ pub(crate) fn web(revision: u64, tag: &str) -> Value {
 impl Fleet {
     /// Starts everything but the agent.
     pub(crate) fn up(context: &Context, name: &str) -> Result<Self> {
-        let lab = Lab::up_for_devices(name)?;
+        Self::on(context, name, Lab::up_for_devices(name)?, 0)
+    }
+
+    /// Like [`Self::up`], with the device on the lab's host number `host`.
+    pub(crate) fn on(context: &Context, name: &str, lab: Lab, host: usize) -> Result<Self> {
         let registry = lab.registry()?;
         for tag in ["v1", "v2", "v3"] {
             registry.push("web", tag, tag, "started")?;
@@ -94,7 +98,7 @@ impl Fleet {
             .as_str()
             .context("no configuration")?
             .to_owned();
-        let device = lab.device(0)?;
+        let device = lab.device(host)?;
         let recorder = Recorder::start(&device.folder().join("recorder.sock"), device.socket())?;
         let homelabctl = context.programs.homelabctl()?;
         let mut fleet = Self {
@@ -165,7 +169,7 @@ impl Fleet {
         self.start_agent_with(json!({ "resync_interval": resync.as_millis() }))
     }
 
-    pub(super) fn start_agent_with(&mut self, settings: Value) -> Result<()> {
+    pub(crate) fn start_agent_with(&mut self, settings: Value) -> Result<()> {
         self.agent = Some(self.spawn_agent(&self.device, settings)?);
         Ok(())
     }

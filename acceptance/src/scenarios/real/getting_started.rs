@@ -49,7 +49,10 @@ pub(super) fn run(context: &Context) -> Result<()> {
     )?
     .succeeded()?
     .says_not("other secrets")?;
-    shell(&format!("curl --fail {}:9440", site.lab.first().address()))?.says("feeds-miniflux")?;
+    let console = format!("https://{}:9441", site.lab.first().address());
+    shell("homelabctl console link phone")?.says(&format!("{console}/#invite="))?;
+    let options = "--fail --cacert console-root.crt --oauth2-bearer $(homelabctl console link script --print-key)";
+    shell(&format!("curl {options} {console}/status.json"))?.says("feeds-miniflux")?;
     shell("sed s/feeds/news/ compose.yaml >news.yaml; homelabctl convert news.yaml --out .; tofu validate; rm news.tf")?.succeeded()?;
 
     let commit = "git init -q; git add *.tf secrets.json modules; git -c user.name=a -c user.email=a@example.org commit -qm first";

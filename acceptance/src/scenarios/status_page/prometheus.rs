@@ -14,7 +14,7 @@ use crate::tofu::repository;
 
 const ADDRESS: &str = "127.0.0.1:9090";
 
-pub(super) struct Prometheus {
+pub(crate) struct Prometheus {
     _server: Daemon,
 }
 
@@ -53,16 +53,34 @@ pub(super) fn dashboard_queries() -> Result<Vec<String>> {
 }
 
 impl Prometheus {
-    /// Scrapes three `targets` every two seconds. Alerts begin and end without their delays.
+    /// Scrapes the open status pages `targets`.
     pub(super) fn start(targets: &[String]) -> Result<Prometheus> {
-        let mut config = example("prometheus.yml")?.replace("15s", "2s");
+        Self::start_with(targets, &[])
+    }
+
+    /// Scrapes up to three `targets` every two seconds. `files` has the key and the root for consoles. Alerts begin and end
+    /// without their delays.
+    pub(crate) fn start_with(targets: &[String], files: &[(&str, String)]) -> Result<Prometheus> {
+        let example_text = example("prometheus.yml")?.replace("15s", "2s");
+        let is_for_console = |line: &str| {
+            ["scheme:", "tls_config:", "authorization:"]
+                .iter()
+                .any(|key| line.contains(key))
+        };
+        let lines = example_text
+            .lines()
+            .filter(|line| !files.is_empty() || !is_for_console(line));
+        let mut config = Vec::from_iter(lines).join("\n");
         for (number, target) in (11..).zip(targets) {
-            config = config.replace(&format!("192.168.1.{number}:9440"), target);
+            config = config.replace(&format!("192.168.1.{number}:9441"), target);
         }
         let rules = example("alerts.yml")?;
         let rules = rules.lines().filter(|line| !line.contains("for: "));
         let folder = tempfile::tempdir()?;
         fs::write(folder.path().join("prometheus.yml"), config)?;
+        for (name, text) in files {
+            fs::write(folder.path().join(name), text)?;
+        }
         fs::write(
             folder.path().join("alerts.yml"),
             Vec::from_iter(rules).join("\n"),
@@ -94,7 +112,7 @@ impl Prometheus {
         )?)
     }
 
-    pub(super) fn wait_for_data(&self, query: &str) -> Result<()> {
+    pub(crate) fn wait_for_data(&self, query: &str) -> Result<()> {
         wait_until(&format!("{query} returns data"), TIMEOUT, || {
             Ok(!self.query(query)?.is_empty())
         })

@@ -19,7 +19,7 @@ const BREAK_GLASS: [&str; 2] = ["keys/break-glass.crt", "keys/break-glass.key"];
 pub(super) struct Target {
     pub(super) config: ClusterConfig,
     pub(super) agent: Agent,
-    /// The names under which a browser may open the status page. Addresses always work.
+    /// The names under which a browser may open the console. Addresses always work.
     pub(super) hosts: BTreeSet<String>,
     /// A sentence about the Incus.
     pub(super) description: String,
@@ -159,7 +159,7 @@ fn with_break_glass(mut config: ClusterConfig) -> ClusterConfig {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn the_status_page_gets_only_valid_host_names() {
+    fn the_console_gets_only_valid_host_names() {
         let endpoints = [
             "https://Nas.lan:8443",
             "https://10.0.0.1",

@@ -54,7 +54,7 @@ impl Scaffold {
         for (name, purpose, text, obstacle) in [
             ("versions.tf", "the source of the provider", include_str!("versions.tf"), has(&["required_providers"]).then_some("you have `required_providers`. It needs `homelab = { source = \"homelab-ops/homelab\" }`")),
             ("providers.tf", "the provider block, which reads homelab.json", &provider(&target.config)?, has(&["provider", "homelab"]).then_some("you have a provider block. Check that homelab.json names the same cluster")),
-            ("agent.tf", "the agent, with its status page on port 9440", &agent(target), no_agent),
+            ("agent.tf", "the agent, with its console on port 9441", &agent(target), no_agent),
             (ENCRYPTION_FILE, "the encryption of the state", FOR_PASSPHRASE, declared(has(&["encryption"])).or(plain_state)),
             ("backup_settings.tf", "the backups of converted apps, which are still off", include_str!("backup_settings.tf"), declared(has_backup)),
             (project::FILE, "the cluster, for OpenTofu and homelabctl", &config, None),
@@ -169,8 +169,8 @@ fn agent(target: &Target) -> String {
             ("type", Some(quote("agent"))),
             ("replicas", Some(quote("per-node"))),
             (
-                "status_page",
-                Some(format!("{{ port = 9440, hosts = [{hosts}] }}")),
+                "console",
+                Some(format!("{{ port = 9441, hosts = [{hosts}] }}")),
             ),
             (
                 "depends_on",
@@ -179,7 +179,7 @@ fn agent(target: &Target) -> String {
         ],
     );
     format!(
-        "# The agent keeps your apps running between applies.\n# Its status page answers to IP addresses, and to the names in `hosts`.\n{block}"
+        "# The agent keeps your apps running between applies.\n# Its console answers to IP addresses, and to the names in `hosts`. Sign in with `homelabctl console link NAME`.\n{block}"
     )
 }
 

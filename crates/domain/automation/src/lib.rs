@@ -1,6 +1,7 @@
 //! Decides what happens between applies: the agent's passes, scheduled jobs, updates, reboots, notifications and the status report.
 
 pub mod agent;
+pub mod console;
 pub mod doctor;
 pub mod health;
 pub mod job;

@@ -1,6 +1,8 @@
 //! Defines `Fleet`, a snapshot of all records in the fleet project: the Incus project whose profiles store the desired
 //! state and our own records.
 
+pub mod access;
+pub mod audit;
 pub mod entry;
 pub mod failed_output;
 pub mod failed_upgrades;
@@ -119,6 +121,8 @@ pub struct Fleet {
     pub first_stops: BTreeMap<Unit, first_stop::FirstStop>,
     /// The backups that an agent has started but not finished.
     pub uploads: BTreeMap<Unit, crate::store::upload::Upload>,
+    /// The keys of the console, by name.
+    pub console_keys: BTreeMap<String, access::Access>,
     /// The highest record number for each move, reboot, job's runs and unit's data. Unreadable records and end markers
     /// count too.
     pub record_numbers: BTreeMap<(entry::Kind, String), u64>,

@@ -1,6 +1,7 @@
 //! Validates the attributes that say what the agent, our daemon in the cluster, may do by itself. They belong to the
 //! app that runs the agent. Changing them starts no rollout.
 
+pub mod console;
 pub mod receiver;
 pub mod window;
 
@@ -8,6 +9,7 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::agent::console::{ConsoleSettings, DeclaredConsole};
 use crate::agent::receiver::{DeclaredReceiver, Receiver};
 use crate::agent::window::{DeclaredWindow, Window};
 use crate::app::secret::Secret;
@@ -17,6 +19,11 @@ use crate::value::given::Given;
 use crate::value::issue::{Issue, Step, attribute};
 
 const DEFAULT_STATUS_PORT: u16 = 9440;
+
+/// The attribute that declares a web page of the agent, and the name of that page in messages.
+type WebPage = (&'static str, &'static str);
+
+const STATUS_PAGE: WebPage = ("status_page", "the status page");
 
 const MIN_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -38,6 +45,8 @@ pub struct AgentSettings {
     /// The host names that the status page accepts in a request, in addition to IP addresses. `None` accepts all names.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub status_hosts: Option<Vec<String>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub console: Option<ConsoleSettings>,
     /// How often the agent looks up an image with `track = "auto"`. `None` means the default interval.
     pub image_check_interval: Option<Duration>,
 }
@@ -116,6 +125,7 @@ pub struct DeclaredAgentSettings {
     /// The attribute `status_page.hosts`.
     #[serde(skip)]
     pub status_hosts: Given<Vec<Given<String>>>,
+    pub console: Given<DeclaredConsole>,
     pub image_check_interval: Given<String>,
 }
 
@@ -133,6 +143,7 @@ impl DeclaredAgentSettings {
             ("notify_wo", self.notify.is_set()),
             ("notify_wo_version", self.notify_version.is_set()),
             ("status_page", self.status_page.is_set()),
+            ("console", self.console.is_set()),
             ("image_check_interval", self.image_check_interval.is_set()),
         ];
         all.into_iter()
@@ -179,10 +190,12 @@ impl DeclaredAgentSettings {
         if let Some(receiver) = self.notify.known() {
             receiver.read(issues);
         }
-        let status_port = self.status_page.optional(|port| read_port(port, issues));
+        let status_port = (self.status_page)
+            .optional(|port| read_port(STATUS_PAGE, port, DEFAULT_STATUS_PORT, issues));
         let status_hosts = self
             .status_hosts
-            .optional(|hosts| read_hosts(hosts, issues));
+            .optional(|hosts| read_hosts(STATUS_PAGE, hosts, issues));
+        let console = (self.console).optional(|one| one.read(status_port.flatten(), issues));
         let interval = self
             .image_check_interval
             .optional(|text| read_interval(text, issues));
@@ -201,6 +214,7 @@ impl DeclaredAgentSettings {
                 }),
             status_port: status_port?,
             status_hosts: status_hosts?,
+            console: console?,
             image_check_interval: interval?,
         })
     }
@@ -221,21 +235,30 @@ impl DeclaredAgentSettings {
     }
 }
 
-fn read_port(given: &Given<u64>, issues: &mut Vec<Issue>) -> Option<u16> {
+fn read_port(
+    (name, noun): WebPage,
+    given: &Given<u64>,
+    default: u16,
+    issues: &mut Vec<Issue>,
+) -> Option<u16> {
     let number = given
         .optional(|number| Some(*number))?
-        .unwrap_or(DEFAULT_STATUS_PORT.into());
+        .unwrap_or(default.into());
     let port = u16::try_from(number)
         .ok()
         .filter(|port| ![0, 22, 8443].contains(port));
     if port.is_none() {
-        issues.push(Issue::new([Step::Attribute("status_page"), Step::Attribute("port")], "The port of the status page is not valid",
+        issues.push(Issue::new([name, "port"].map(Step::Attribute), format!("The port of {noun} is not valid"),
    format!("It is {number}. Expected a port from 1 to 65535, other than those of SSH (22) and Incus (8443).")));
     }
     port
 }
 
-fn read_hosts(hosts: &[Given<String>], issues: &mut Vec<Issue>) -> Option<Vec<String>> {
+fn read_hosts(
+    (name, noun): WebPage,
+    hosts: &[Given<String>],
+    issues: &mut Vec<Issue>,
+) -> Option<Vec<String>> {
     let is_label = |label: &str| {
         (1..=63).contains(&label.len())
             && label
@@ -245,8 +268,8 @@ fn read_hosts(hosts: &[Given<String>], issues: &mut Vec<Issue>) -> Option<Vec<St
     for host in hosts.iter().filter_map(Given::known) {
         if host.len() > 253 || !host.split('.').all(is_label) {
             issues.push(Issue::new(
-                ["status_page", "hosts"].map(Step::Attribute),
-                "A host name of the status page is not valid",
+                [name, "hosts"].map(Step::Attribute),
+                format!("A host name of {noun} is not valid"),
                 format!("It is {host:?}. Write it like \"status.home.arpa\", without a scheme, a port or a wildcard."),
             ));
         }

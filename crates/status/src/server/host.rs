@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use http::uri::Authority;
 
 /// Whether `host`, with an optional port, is an IP address or one of `declared`. Without a list, any host is.
-pub(super) fn is_allowed(host: Option<&str>, declared: Option<&[String]>) -> bool {
+pub(crate) fn is_allowed(host: Option<&str>, declared: Option<&[String]>) -> bool {
     let Some(declared) = declared else {
         return true;
     };

@@ -16,7 +16,7 @@ use crate::{AgentStatus, metrics, page};
 /// The time for which a rendered document is served again.
 const CACHE_TIME: Duration = Duration::from_secs(1);
 
-const TEXT: &str = "text/plain; charset=utf-8";
+pub(crate) const TEXT: &str = "text/plain; charset=utf-8";
 
 /// The headers of every answer.
 const HEADERS: [(HeaderName, &str); 4] = [
@@ -32,14 +32,14 @@ const HEADERS: [(HeaderName, &str); 4] = [
 
 /// What is rendered from the status.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Document {
+pub(crate) enum Document {
     Page,
     Json,
     Metrics,
 }
 
 impl Document {
-    fn content_type(self) -> &'static str {
+    pub(crate) fn content_type(self) -> &'static str {
         match self {
             Self::Page => "text/html; charset=utf-8",
             Self::Json => "application/json",
@@ -47,7 +47,7 @@ impl Document {
         }
     }
 
-    fn render(self, status: &AgentStatus, now: Timestamp) -> Option<String> {
+    pub(crate) fn render(self, status: &AgentStatus, now: Timestamp) -> Option<String> {
         match self {
             Self::Page => page::render(status, now).ok(),
             Self::Json => serde_json::to_string(status).ok(),
@@ -146,15 +146,22 @@ fn response(
     content_type: &'static str,
     body: impl Into<Bytes>,
 ) -> Response<Full<Bytes>> {
-    let mut response = Response::new(Full::new(body.into()));
+    with_headers(
+        status,
+        HeaderValue::from_static(content_type),
+        Full::new(body.into()),
+    )
+}
+
+pub(crate) fn with_headers<B>(
+    status: StatusCode,
+    content_type: HeaderValue,
+    body: B,
+) -> Response<B> {
+    let mut response = Response::new(body);
     *response.status_mut() = status;
-    for (name, value) in HEADERS
-        .into_iter()
-        .chain([(header::CONTENT_TYPE, content_type)])
-    {
-        response
-            .headers_mut()
-            .insert(name, HeaderValue::from_static(value));
-    }
+    let headers = response.headers_mut();
+    headers.extend(HEADERS.map(|(name, value)| (name, HeaderValue::from_static(value))));
+    headers.insert(header::CONTENT_TYPE, content_type);
     response
 }

@@ -2,16 +2,31 @@
 
 use std::net::IpAddr;
 
-/// The longest first line of the PROXY protocol, version 1.
-pub(super) const MAX_LINE_BYTES: u64 = 107;
+use tokio::io::{AsyncBufRead, AsyncBufReadExt as _, AsyncReadExt as _};
+use tokio::time::timeout;
 
-/// Whether the sender in such a line has a private address, or an IPv6 address of the member's own subnet.
-pub(super) fn is_private(line: &str) -> bool {
-    let words = line.strip_prefix("PROXY ").unwrap_or_default().split(' ');
-    let mut addresses = words.skip(1).map(|word| word.parse::<IpAddr>());
-    let (Some(Ok(sender)), Some(Ok(member))) = (addresses.next(), addresses.next()) else {
-        return false;
-    };
+use super::REQUEST_TIMEOUT;
+
+/// The longest first line of the PROXY protocol, version 1.
+const MAX_LINE_BYTES: u64 = 107;
+
+/// Reads the first line of a connection. Returns the addresses of the sender and of the member, if the sender is private.
+pub(crate) async fn read(stream: impl AsyncBufRead + Unpin) -> Option<[IpAddr; 2]> {
+    let (mut head, mut line) = (stream.take(MAX_LINE_BYTES), String::new());
+    let _ = timeout(REQUEST_TIMEOUT, head.read_line(&mut line)).await;
+    parse(&line).filter(is_private)
+}
+
+fn parse(line: &str) -> Option<[IpAddr; 2]> {
+    let mut addresses = line.strip_prefix("PROXY ")?.split(' ').skip(1);
+    Some([
+        addresses.next()?.parse().ok()?,
+        addresses.next()?.parse().ok()?,
+    ])
+}
+
+/// Whether the sender has a private address, or an IPv6 address of the member's own subnet.
+fn is_private(&[sender, member]: &[IpAddr; 2]) -> bool {
     match (sender.to_canonical(), member) {
         (IpAddr::V4(sender), _) => {
             // Tailscale uses 100.64.0.0/10.
@@ -42,8 +57,12 @@ mod tests {
             ("UNKNOWN", false),
         ] {
             let line = format!("PROXY {addresses} 50000 9440\r\n");
-            assert_eq!(is_private(&line), expected, "{line}");
+            assert_eq!(
+                parse(&line).is_some_and(|one| is_private(&one)),
+                expected,
+                "{line}"
+            );
         }
-        assert!(!is_private("GET / 10.0.0.1 10.0.0.2\r\n"));
+        assert_eq!(parse("GET / 10.0.0.1 10.0.0.2\r\n"), None);
     }
 }

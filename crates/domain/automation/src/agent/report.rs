@@ -203,8 +203,11 @@ MemberStatus::Offline | MemberStatus::Other => report.problems.push(Finding::new
         report.problems.push(Finding {
             reason: one.page_error.clone(),
             ..Finding::new(
-                format!("Agent {} can't serve the status page", one.agent),
-                "If another program uses the port, change `status_page.port`.",
+                format!(
+                    "Agent {} can't serve the status page or the console",
+                    one.agent
+                ),
+                "If another program uses the port, change `status_page.port` or `console.port`.",
             )
             .about(Object::Agent(one.agent.clone()))
         });

@@ -92,11 +92,11 @@ pub fn needs_network(fleet: &Fleet) -> bool {
         })
 }
 
-/// Whether the agents need DNS: they send notifications, or resolve images on a server.
+/// Whether the agents need DNS: they send notifications, serve the console, or resolve images on a server.
 pub fn needs_dns(fleet: &Fleet) -> bool {
     fleet
         .agent_settings()
-        .is_some_and(|settings| settings.notify.is_some())
+        .is_some_and(|settings| settings.notify.is_some() || settings.console.is_some())
         || fleet
             .auto_updated()
             .any(|(spec, _)| spec.image.server.is_some())

@@ -1,4 +1,5 @@
-//! Chooses the history events that a notification reports: failovers, automatic updates, reboots and applied commits.
+//! Chooses the history events that a notification reports: failovers, automatic updates, reboots, applied commits,
+//! and the keys, confirmations and commands of the console.
 
 use domain_fleet::store::history::{Event, EventKind};
 use domain_fleet::store::notify::NotifyRecord;

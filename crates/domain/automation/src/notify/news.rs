@@ -60,6 +60,7 @@ impl News {
                     | EventKind::Reboot
                     | EventKind::Sync
                     | EventKind::Missed
+                    | EventKind::Console
             )
         });
         Self {

@@ -67,6 +67,8 @@ pub enum EventKind {
     Job,
     /// A job has run much later than its schedule says.
     Missed,
+    /// The console has a new key, or has run a command.
+    Console,
     /// A kind that a later version has added.
     #[serde(other)]
     Other,

@@ -6,6 +6,7 @@ mod profile;
 use domain_spec::app::KEY_PREFIX;
 
 use super::Fleet;
+use super::access::Access;
 use super::entry::keys::{TimeFormat, read_secrets};
 use super::entry::{self, Entry, Kind, RevisionName};
 use super::failed_output::FailedOutput;
@@ -220,6 +221,7 @@ fn add_note(fleet: &mut Fleet, profile: &mut Profile<'_>) -> Option<()> {
         LookupRecord::PROFILE => fleet.lookups = profile.value(fleet)?,
         NotifyRecord::PROFILE => fleet.notifications = Some(profile.value(fleet)?),
         ShutdownRecord::PROFILE => fleet.shutdown = Some(profile.value(fleet)?),
+        Access::PROFILE => fleet.console_keys.extend(profile.read::<Access>(fleet)),
         FailedUpgrades::PROFILE => fleet
             .failed_upgrades
             .extend(profile.read::<FailedUpgrades>(fleet)),

@@ -55,6 +55,9 @@ pub const LOGS_DEVICE: &str = "homelab-logs";
 /// The proxy device that forwards a port of the member to the status page.
 pub const STATUS_DEVICE: &str = "homelab-status";
 
+/// The same for the console.
+pub const CONSOLE_DEVICE: &str = "homelab-console";
+
 /// Whether an agent adds the device with this name to its own container while it runs.
 pub fn is_runtime_device(name: &str) -> bool {
     [
@@ -65,6 +68,7 @@ pub fn is_runtime_device(name: &str) -> bool {
         LEASE_DEVICE,
         SANLOCK_DEVICE,
         STATUS_DEVICE,
+        CONSOLE_DEVICE,
         LOGS_DEVICE,
     ]
     .contains(&name)

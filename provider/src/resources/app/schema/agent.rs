@@ -4,7 +4,7 @@ use tfplugin::{Attribute, Type};
 
 use crate::given::{validate_no_nulls, validate_whole};
 
-pub(super) fn agent_attributes() -> [Attribute; 11] {
+pub(super) fn agent_attributes() -> [Attribute; 12] {
     [
         Attribute::bool("rebalance").optional().describe(
             "Whether the agent spreads the replicas of stateless apps that share a member; type `agent` only. It moves \
@@ -46,7 +46,23 @@ Attribute::single("status_page", [Attribute::number("port").optional().validate(
             )]).optional().describe(
             "Makes every member serve a status page, `/status.json` and `/metrics`; type `agent` only. Everyone who \
              reaches the port can read them, without a login."),
+        Attribute::single("console", console_attributes()).optional().describe(
+            "Makes every member serve the console over TLS; type `agent` only. It answers only to a key, which `homelabctl console \
+             link` creates.",
+        ),
+    ]
+}
 
+fn console_attributes() -> [Attribute; 3] {
+    [
+        Attribute::number("port").optional().validate(validate_whole).describe("The port on every address of each member; `9441` if unset."),
+        Attribute::list("hosts", Type::String).optional().validate(validate_no_nulls).describe(
+            "The host names to which the console answers, besides IP addresses, the names of the members and `localhost`.",
+        ),
+        Attribute::bool("exec").optional().describe(
+            "Whether keys with the role `exec` may run commands in apps and on devices; `false` if unset. Such a command can read \
+             the secrets and the data of its app.",
+        ),
     ]
 }
 

@@ -29,7 +29,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "console",
         needs: &[Need::Chromium, Need::Images],
         seconds: 200,
-        tier: Tier::Scenarios,
+        tier: Tier::Soak,
         run: roles::run,
     },
     Scenario {

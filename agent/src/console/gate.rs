@@ -42,6 +42,8 @@ pub(super) struct Gate {
     pub(super) lookups: Lookups,
     pub(super) logs: Logs,
     pub(super) workers: Semaphore,
+    /// The changes that run now.
+    pub(super) changes: RefCell<Vec<Action>>,
     authority: OnceCell<Authority>,
     /// The last recorded refusal of each key.
     refusals: RefCell<BTreeMap<String, Instant>>,
@@ -57,6 +59,7 @@ impl Gate {
             lookups: Lookups::default(),
             logs: Logs::new(),
             workers: Semaphore::new(MAX_WORKERS),
+            changes: RefCell::default(),
             authority: OnceCell::new(),
             refusals: RefCell::default(),
         }
@@ -68,7 +71,7 @@ impl Gate {
 
     /// Reads the root while the cluster has a quorum. The first browser may come when it has none.
     pub(super) async fn load_authority(&self) -> Option<&Authority> {
-        let hosts = self.feed.borrow().settings.hosts.clone();
+        let hosts = self.feed.borrow().hosts.clone();
         let read = || Box::pin(certificates::authority(&self.cluster, &hosts));
         timeout(READ_TIMEOUT, self.authority.get_or_try_init(read))
             .await

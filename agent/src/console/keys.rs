@@ -109,7 +109,7 @@ impl Gate {
         let spent = || {
             Answer::text(
                 403,
-                "This link is used up, or older than ten minutes. Run `homelabctl console link NAME` for a new one.",
+                "This link is used up, older than ten minutes, or replaced by a newer one. Run `homelabctl console link NAME` for a new one.",
             )
         };
         name_in(code).ok_or_else(spent)?;

@@ -54,6 +54,32 @@ impl Gate {
             return Err(Answer::text(403, reason));
         }
         let effect = action.effect(typed.is_some());
+        if effect != Effect::Change {
+            return self
+                .perform(caller, action, effect, &arguments, reply)
+                .await;
+        }
+        // A second one would take the first one's place, and the trail would call that one failed.
+        if self.changes.borrow().contains(action) {
+            let text = "This is already running. The audit trail will have its result.";
+            return Err(Answer::text(409, text));
+        }
+        self.changes.borrow_mut().push(action.clone());
+        let result = self
+            .perform(caller, action, effect, &arguments, reply)
+            .await;
+        self.changes.borrow_mut().retain(|other| other != action);
+        result
+    }
+
+    async fn perform(
+        &self,
+        caller: &Caller,
+        action: &Action,
+        effect: Effect,
+        arguments: &[String],
+        reply: &mut Reply,
+    ) -> Result<(), Answer> {
         // The last worker is for a confirmation, which may be urgent while other actions wait for the same dead member.
         let is_free =
             self.workers.available_permits() > usize::from(!matches!(action, Action::Fence(_)));
@@ -84,7 +110,7 @@ impl Gate {
             (Effect::Command(limit), Action::DeviceExec(_)) => Some(limit + DEVICE_MARGIN),
             (Effect::Command(limit), _) => Some(limit),
         };
-        let code = match self.spawn(caller, &arguments).await {
+        let code = match self.spawn(caller, arguments).await {
             Ok(child) => self.watch(child, caller, (action, limit), reply).await,
             Err(error) => {
                 reply

@@ -43,6 +43,11 @@ pub(crate) enum Command {
         #[command(flatten)]
         connection: Connection,
     },
+    /// Save the console's root certificate as console-root.crt
+    Root {
+        #[command(flatten)]
+        connection: Connection,
+    },
     /// List the last 200 actions of the console and of homelabctl
     Audit(Listing),
 }
@@ -93,6 +98,11 @@ pub(super) async fn run(command: Command) -> Result<String> {
         Command::Link(args) => link(args).await,
         Command::List(args) => list(args).await,
         Command::Audit(args) => audit(args).await,
+        Command::Root { connection } => {
+            let cluster = connection.cluster()?;
+            let fingerprint = save_root(&cluster, &settings(&cluster).await?).await?;
+            Ok(format!("Saved {ROOT_FILE}. Its SHA-256 is {fingerprint}."))
+        }
         Command::Revoke { name, connection } => {
             check_name(&name)?;
             if keys::revoke(&connection.cluster()?, &name).await? {
@@ -107,7 +117,9 @@ pub(super) async fn run(command: Command) -> Result<String> {
 }
 
 fn check_name(text: &str) -> Result<()> {
-    Ok(name::check_name(text).map_err(|error| format!("the name {text:?} {error}"))?)
+    let proposal = name::suggest(text).unwrap_or_else(|| "phone".to_owned());
+    Ok(name::check_name(text)
+        .map_err(|error| format!("the name {text:?} {error}. Use one such as {proposal}"))?)
 }
 
 async fn settings(cluster: &Cluster) -> Result<ConsoleSettings> {
@@ -125,8 +137,7 @@ async fn link(args: Link) -> Result<String> {
     if roles.contains(&Role::Exec) && !settings.exec {
         return Err("the console runs no commands. Set `console.exec = true` on the agent app, and run `tofu apply` first".into());
     }
-    let authority = certificates::authority(&cluster, &settings.hosts).await?;
-    save_root(&authority.certificate)?;
+    let fingerprint = save_root(&cluster, &settings).await?;
     let url = match args.url {
         Some(url) => url,
         None if args.print_key => String::new(),
@@ -157,7 +168,6 @@ async fn link(args: Link) -> Result<String> {
         Invitation::LIFETIME.as_secs() / 60,
         duration::format(lifetime),
     );
-    let fingerprint = Fingerprint::of_pem(&authority.certificate)?;
     let steps = text::wrap([
         format!(
             "1. Import {ROOT_FILE} as a root certificate on the device, unless the link leads to your proxy. Don't click through a certificate warning. Its SHA-256 is {fingerprint}."
@@ -170,17 +180,20 @@ async fn link(args: Link) -> Result<String> {
 }
 
 /// Never replaces the root of another fleet.
-fn save_root(certificate: &str) -> Result<()> {
-    if !Path::new(ROOT_FILE).exists() {
-        let written = std::fs::write(ROOT_FILE, certificate);
-        return Ok(written
-            .map_err(|error| format!("can't write {ROOT_FILE} into this folder: {error}"))?);
+async fn save_root(cluster: &Cluster, settings: &ConsoleSettings) -> Result<Fingerprint> {
+    let root = certificates::authority(cluster, &settings.hosts).await?;
+    let (path, fingerprint) = (
+        Path::new(ROOT_FILE),
+        Fingerprint::of_pem(&root.certificate)?,
+    );
+    if !path.exists() {
+        std::fs::write(path, &root.certificate)
+            .map_err(|error| format!("can't write {ROOT_FILE} into this folder: {error}"))?;
     }
-    let saved = crate::project::read_text(Path::new(ROOT_FILE))?;
-    if Fingerprint::of_pem(&saved).ok() != Fingerprint::of_pem(certificate).ok() {
+    if !Fingerprint::of_pem(&crate::project::read_text(path)?).is_ok_and(|one| one == fingerprint) {
         return Err(format!("{ROOT_FILE} in this folder has another certificate. Delete or rename it, and run the command again").into());
     }
-    Ok(())
+    Ok(fingerprint)
 }
 
 /// Returns nothing for a pipe or a file.
@@ -211,7 +224,7 @@ async fn list(args: Listing) -> Result<String> {
     }
     if fleet.console_keys.is_empty() {
         return Ok(
-            "The console has no key. `homelabctl console link NAME` creates one.".to_owned(),
+            "The console has no key. A link of `homelabctl console link NAME` becomes one when a browser opens it.".to_owned(),
         );
     }
     let row = |(name, access): (&String, &Access)| {

@@ -84,8 +84,12 @@ fn table(answers: &[Answer<'_>], is_complete: bool) -> String {
     };
     let mut rows = Vec::from_iter(answers.iter().filter_map(row));
     if rows.is_empty() {
-        let other = if is_complete { "" } else { " other" };
-        return format!("No{other} app has a newer image.");
+        let text = match answers.iter().any(|(_, answer)| answer.is_ok()) {
+            _ if is_complete => "No app has a newer image.",
+            true => "No other app has a newer image.",
+            false => "No image could be checked.",
+        };
+        return text.to_owned();
     }
     rows.insert(
         0,

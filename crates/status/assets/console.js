@@ -26,7 +26,7 @@ async function post(path, body, signal) {
   if (!response.headers.has("Content-Security-Policy")) throw new Error(`HTTP ${response.status}`);
   const message = await response.text();
   if (response.status === 401) showSignIn(message);
-  throw new Refusal(message);
+  throw Object.assign(new Refusal(message), { status: response.status });
 }
 
 // Writes each line of a stream into `output`. Returns the exit code, if the stream has one.
@@ -65,6 +65,12 @@ function print(output, messages) {
 
 // Signing in.
 
+// Shows the text between backticks as code.
+function showMessage(message) {
+  const toNode = (textContent, index) => (index % 2 ? Object.assign(document.createElement("code"), { textContent }) : textContent);
+  byId("sign-in-message").replaceChildren(...message.split("`").map(toNode));
+}
+
 function showSignIn(message, hasInvitation = false) {
   if (!hasInvitation) localStorage.removeItem("key");
   key = null;
@@ -76,7 +82,7 @@ function showSignIn(message, hasInvitation = false) {
   byId("sign-in").hidden = false;
   byId("invitation").hidden = !hasInvitation;
   keyForm.hidden = hasInvitation;
-  byId("sign-in-message").textContent = message;
+  showMessage(message);
   setHead("Sign in · homelab", "unknown.svg");
 }
 
@@ -93,7 +99,8 @@ function offerInvitation(code) {
       keyForm.key.value = fresh;
       keyForm.querySelector("button").focus();
     } catch (error) {
-      byId("sign-in-message").textContent = error instanceof Refusal ? error.message : "The member doesn't answer.";
+      showMessage(error instanceof Refusal ? error.message : "The member doesn't answer.");
+      byId("invitation").hidden = error.status === 403;
       keyForm.hidden = false;
       // This browser may have spent the link itself.
       if ((key = localStorage.getItem("key"))) navigate();
@@ -237,7 +244,10 @@ function openDialog({ action, title, warning, name, label }) {
 const typedName = () => byId("dialog-name").querySelector("input").value.trim();
 
 dialog.addEventListener("close", () => dialog.open || task?.abort.abort());
-dialog.addEventListener("input", () => (byId("dialog-confirm").disabled = typedName() !== task.name));
+dialog.addEventListener("input", () => {
+  byId("dialog-confirm").disabled = typedName() !== task.name;
+  byId("dialog-state").textContent = task.name.startsWith(typedName()) ? "" : `The name is ${task.name}.`;
+});
 
 document.addEventListener("submit", (event) => {
   const form = event.target;

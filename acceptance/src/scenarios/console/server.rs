@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::client::{CURL, Console, agent_with_console, expect_bounded_commands};
 use crate::lab::{Incus, Lab, VERSION_1};
@@ -37,6 +37,8 @@ pub(super) fn run(context: &Context) -> Result<()> {
         "{text}"
     );
     ensure!(console.send(&metrics)?.0 == 401);
+    let (status, text) = console.send(&metrics.replace("https://", "http://"))?;
+    ensure!(status == 400 && text.contains("https://"), "{text}");
 
     let restart = json!({ "restart": { "app": "web" } });
     ensure!(
@@ -46,9 +48,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
             == 403
     );
     console.expect_audited("phone", "restart web", "refused")?;
-    let output = console.run(&admin, &restart)?;
-    ensure!(output.exit == Some(0), "{output:?}");
-    console.expect_audited("admin", "restart web", "succeeded")?;
+    expect_one_of_two_restarts(&console, &admin, &restart)?;
     let workload = site.observer.only_workload("web")?.name;
     ensure!(workload == "web-g1" && site.ctl("history web")?.contains("by admin@"));
 
@@ -100,6 +100,18 @@ pub(super) fn run(context: &Context) -> Result<()> {
             .any(|one| one["action"] == "console revoke admin")
     );
     site.workspace.expect_empty_plan().map(drop)
+}
+
+fn expect_one_of_two_restarts(console: &Console, key: &str, restart: &Value) -> Result<()> {
+    let body = json!({ "run": { "action": restart } });
+    let command = console.command(&format!("{}/api", console.url), key, &body)?;
+    let both = format!("{command} & {command}; wait");
+    let text = console.workspace.shell(&both)?.succeeded()?.output;
+    ensure!(
+        text.contains("already running") && text.contains("{\"exit\":0}"),
+        "{text}"
+    );
+    console.expect_audited("admin", "restart web", "succeeded")
 }
 
 /// Spends a link, and returns its key.

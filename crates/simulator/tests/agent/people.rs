@@ -81,6 +81,8 @@ async fn a_stop_that_no_agent_saw_keeps_only_a_database_off() {
     site.expect_quiet(700).await;
     site.expect_reported("db-g0 is stopped, and no agent has recorded why")
         .await;
+    site.expect_reported("If it has just crashed, the agent restarts it. Otherwise it stays off")
+        .await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -154,7 +154,9 @@ impl<'a> App<'a> {
                 )
             },
             by: run
-                .map_or("the agent", |run| run.map_or("an apply", |run| &run.by))
+                .map_or("the agent", |run| {
+                    run.map_or("an apply or a command", |run| &run.by)
+                })
                 .to_owned(),
             since: run.flatten().map(|run| time(run.since)),
             progress: (!self.record.is_destroyed()).then_some(progress),

@@ -35,6 +35,8 @@ const MAX_CONNECTIONS: usize = 100;
 /// The age at which the front asks for a new certificate.
 const CERTIFICATE_AGE: Duration = Duration::from_secs(24 * 60 * 60);
 
+const USE_HTTPS: &str = "HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain\r\n\r\nThe console needs TLS. Begin the address with https://.\n";
+
 /// The web server of the console. Its clones share the limits.
 #[derive(Clone)]
 pub struct Front(Arc<Shared>);
@@ -97,7 +99,14 @@ impl Front {
         let mut stream = BufReader::new(stream);
         let [sender, member] = sender::read(&mut stream).await?;
         visitor.address.get_or_init(|| sender);
-        let handshake = async { self.acceptor(member).await?.accept(stream).await };
+        let handshake = async {
+            // An HTTP method begins with a letter, and a TLS record doesn't.
+            if (stream.fill_buf().await?.first()).is_some_and(u8::is_ascii_uppercase) {
+                stream.write_all(USE_HTTPS.as_bytes()).await?;
+                return Err(io::ErrorKind::InvalidData.into());
+            }
+            self.acceptor(member).await?.accept(stream).await
+        };
         let stream = timeout(REQUEST_TIMEOUT, handshake).await.ok()?.ok()?;
         let service = service_fn(|request| {
             let (front, visitor) = (self.clone(), Arc::clone(&visitor));

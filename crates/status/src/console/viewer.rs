@@ -70,7 +70,7 @@ fn words(action: &Action) -> (String, String, &'static str) {
             "",
         ),
         Action::Crash(app) => (
-            "Last crash".to_owned(),
+            "Full status".to_owned(),
             format!("App {app} and its last crash"),
             "",
         ),
@@ -164,7 +164,8 @@ impl Viewer {
         buttons
     }
 
-    /// Returns the commands of a finding's advice that the console can run. An app that fails also gets a restart.
+    /// Returns the commands of a finding's advice that the console can run. An app that fails also gets its last crash, and
+    /// a restart.
     pub(crate) fn remedies(&self, finding: &Finding, fleet: Option<&FleetStatus>) -> Vec<Button> {
         let advised = finding.help.split('`').filter_map(Action::of_advice);
         let mut apps = fleet.iter().flat_map(|fleet| &fleet.apps);
@@ -172,8 +173,9 @@ impl Viewer {
         let failing = app.filter(|app| {
             !app.is_agent() && matches!(app.state, AppState::Degraded | AppState::Down)
         });
+        let crash = failing.map(|app| Action::Crash(app.name.clone()));
         let restart = failing.map(|app| Action::Restart(Unit::App(app.name.clone())));
-        self.buttons(advised.chain(restart))
+        self.buttons(crash.into_iter().chain(advised).chain(restart))
     }
 
     pub(crate) fn of_app(&self, app: &App) -> Vec<Button> {
@@ -185,7 +187,8 @@ impl Viewer {
     pub(crate) fn more_of_app(&self, app: &App, fleet: &FleetStatus) -> Vec<Button> {
         let mut actions = Vec::new();
         if app.stack.is_some() {
-            actions.extend(app.power_actions(app.unit()));
+            let peers = fleet.apps.iter().filter(|other| other.stack == app.stack);
+            actions.extend(peers.flat_map(|peer| peer.power_actions(app.unit())));
         }
         if fleet.backups.iter().any(|one| app.owns(&one.object)) {
             actions.push(Action::Backup(app.unit()));
@@ -236,13 +239,8 @@ impl Viewer {
         self.buttons(is_open.then(|| Action::Fence(member.name.clone())))
     }
 
-    pub(crate) fn tools(&self, fleet: &FleetStatus) -> Vec<Button> {
+    pub(crate) fn tools(&self) -> Vec<Button> {
         let usual = [Action::Space, Action::Outdated, Action::Destroyed].into_iter();
-        let home = (fleet.members.len() > 1).then_some(Action::MoveHome);
-        self.buttons(
-            usual
-                .chain(home)
-                .chain(self.has_devices.then_some(Action::Devices)),
-        )
+        self.buttons(usual.chain(self.has_devices.then_some(Action::Devices)))
     }
 }

@@ -130,11 +130,15 @@ impl Invitation {
 }
 
 impl Authority {
-    /// Returns the domains of a new root. Leaves out a name without a dot, which might be a top-level domain.
+    /// Returns the domains of a new root. Leaves out a name that might be a top-level domain: those have no digit, unless
+    /// they begin with `xn--`.
     pub fn domains_for(hosts: &[String]) -> BTreeSet<String> {
         let private = ["home.arpa", "internal", "lan", "local", "localhost"].map(str::to_owned);
-        let declared = hosts.iter().filter(|host| host.contains('.'));
-        (declared.map(|host| host.to_lowercase()).chain(private)).collect()
+        let is_own = |host: &String| {
+            host.contains('.') || host.contains(char::is_numeric) && !host.starts_with("xn--")
+        };
+        let declared = hosts.iter().map(|host| host.to_lowercase()).filter(is_own);
+        declared.chain(private).collect()
     }
 
     /// Whether a certificate under this root may have the host name.
@@ -184,12 +188,16 @@ mod tests {
             common_name: String::new(),
             certificate: String::new(),
             private_key: String::new(),
-            domains: Authority::domains_for(&["app", "NAS.example.org"].map(str::to_owned)),
+            domains: Authority::domains_for(
+                &["app", "NAS.example.org", "m1", "XN--p1ai"].map(str::to_owned),
+            ),
         };
         for (host, expected) in [
             ("nas.example.org", true),
             ("m1.home.arpa", true),
+            ("m1", true),
             ("bank.app", false),
+            ("bank.xn--p1ai", false),
             ("example.org", false),
             ("mynas.example.org", false),
         ] {

@@ -401,7 +401,7 @@ impl App<'_> {
 
     fn stopped_problem(&self, workload: &Workload) -> Option<Finding> {
         let (name, rollout_record) = (&workload.name, &self.record.rollout_record);
-        let stop = rollout_record.stop_of(workload);
+        let (app, stop) = (self.name, rollout_record.stop_of(workload));
         let has_missed_autostart = self.observation.missed_autostart.contains(name);
         let what = match stop.map(|stop| &stop.by) {
             _ if rollout_record.is_pending_delete(workload) => return None,
@@ -423,13 +423,15 @@ impl App<'_> {
             None => format!("Workload {name} is stopped, and no agent has recorded why"),
         };
         let applying = is_unfinished(self.record).then(|| self.record.revision());
+        let stays_off = format!(
+            "stays off until you run `incus start {name}` or `tofu apply`. `homelabctl start {app}` also waits until it is healthy."
+        );
         let (next_attempt, help) = match restart(self.spec, stop, applying) {
             _ if self.spec.r#type == AppType::Agent => (None, self.stopped_agent_help(name)),
             Restart::At(at) if self.is_repaired_by_agent => (
                 Some(at),
                 format!(
-                    "The agent restarts the workload. To keep the workload stopped, run `homelabctl stop {0}` or `homelabctl hold {0}`.",
-                    self.name
+                    "The agent restarts the workload. To keep the workload stopped, run `homelabctl stop {app}` or `homelabctl hold {app}`."
                 ),
             ),
             when if self.is_repaired_by_agent
@@ -439,13 +441,12 @@ impl App<'_> {
             }
             // Don't suggest `incus start`: that would run the workload without its volumes.
             _ if workload.released => (None, "It stays off until you run `tofu apply`.".to_owned()),
-            _ => (
+            // The agent records a crash a moment after it.
+            _ if self.is_repaired_by_agent && stop.is_none() => (
                 None,
-                format!(
-                    "It stays off until you run `incus start {name}` or `tofu apply`. `homelabctl start {}` also waits until it is healthy.",
-                    self.name
-                ),
+                format!("If it has just crashed, the agent restarts it. Otherwise it {stays_off}"),
             ),
+            _ => (None, format!("It {stays_off}")),
         };
         Some(Finding {
             since: stop.map(|stop| stop.at),

@@ -140,7 +140,7 @@ fn classify(event: &Event, settings: &Settings) -> Option<AgentEvent> {
                     AgentEvent::Changed
                 }
                 ("deleted", _) if Access::subject_of(&name).is_some() => AgentEvent::Changed,
-                _ => Hold::subject_of(&name).map(|_| AgentEvent::Changed)?,
+                _ => Hold::subject_of(&name).map(|_| AgentEvent::Hold)?,
             }
         }
         ("network", action) if action.starts_with("forward-") => AgentEvent::Forward { member },

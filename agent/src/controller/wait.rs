@@ -87,6 +87,8 @@ impl Controller<'_> {
                 is_concerned && instance.starts_with(&self.prefix)
             }
             AgentEvent::Changed => is_concerned,
+            // A standby agent too must disarm the lease of a held app. Otherwise a split would cut that app off.
+            AgentEvent::Hold => true,
             AgentEvent::Frozen { .. } => false,
             // A pass follows the end of this agent's own copy.
             AgentEvent::Data(unit) => {

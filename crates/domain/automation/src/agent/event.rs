@@ -26,8 +26,10 @@ pub enum AgentEvent {
     },
     /// An app has a new revision.
     Published(String),
-    /// Another declaration or a hold has changed, or an instance was renamed, restored or migrated.
+    /// Another declaration has changed, or an instance was renamed, restored or migrated.
     Changed,
+    /// A hold has begun or ended.
+    Hold,
     /// The record of a unit's copies and backups has changed. This is the unit's key.
     Data(String),
     /// A cluster member has changed, or the lead record, which names the acting agent, has changed.
@@ -47,7 +49,11 @@ impl AgentEvent {
     pub fn can_wait(&self, is_own: impl Fn(&str) -> bool) -> bool {
         match self {
             Self::Started { member, .. } | Self::Forward { member } => !is_own(member),
-            Self::Updated { .. } | Self::Published(_) | Self::Changed | Self::Data(_) => true,
+            Self::Updated { .. }
+            | Self::Published(_)
+            | Self::Changed
+            | Self::Hold
+            | Self::Data(_) => true,
             Self::Stopped { .. }
             | Self::Deleted(_)
             | Self::Frozen { .. }

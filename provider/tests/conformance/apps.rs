@@ -111,6 +111,7 @@ pub(super) fn app(run: Conformance) -> Conformance {
         "notify_wo",
         "notify_wo_version",
         "status_page",
+        "console",
         "image_check_interval",
         "image.min_age",
         "files.content_base64",
@@ -126,6 +127,8 @@ pub(super) fn app(run: Conformance) -> Conformance {
         "workload.init",
         "workload.hostname",
         "workload.extra_hosts",
+        "workload.tty",
+        "workload.groups",
         // Generated cases repeat app names and aliases, which the provider refuses within one stack.
         "stack",
         "aliases",
@@ -162,6 +165,11 @@ pub(super) fn app(run: Conformance) -> Conformance {
         .hint(name, "files.content", ["a", "b\nc"])
         .always(name, ["image", "files.content", "secrets_wo_version"])
         .hint(name, "files.mode", ["0600", "644"])
+        .hint(
+            name,
+            "files.reload",
+            [Value::Null, Value::object([("signal", "SIGHUP".into())])],
+        )
         .hint(name, "files.owner", ["472", "472:473"])
         .keys(name, "mounts", ["media"])
         .hint(name, "mounts.source", ["/srv/a", "/srv/b"])
@@ -174,6 +182,7 @@ pub(super) fn app(run: Conformance) -> Conformance {
         .hint(name, "workload.config.*", ["1GiB", "2GiB"])
         .keys(name, "workload.config", ["limits.memory", "limits.cpu"])
         .hint(name, "workload.devices", [Value::Null])
+        .hint(name, "workload.devices_everywhere", [Value::Null])
         .hint(name, "workload.profiles.*", ["default", "small"])
         .keys(name, "workload.environment", ["GREETING", "MODE"])
         .keys(name, "secrets_wo", ["TOKEN", "PASSWORD"])

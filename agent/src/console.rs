@@ -2,7 +2,7 @@
 //! leases.
 //!
 //! ```text
-//! agent ── hosts ──> front   as `nobody`: TLS and HTTP
+//! agent ── hosts ──> front   as the user `nobody`: TLS and HTTP
 //!   │                  │ one call on each connection
 //!   └──── Feed ────> gate    checks keys and roles, writes the audit trail, renders pages, follows logs
 //!                      │

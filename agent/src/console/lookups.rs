@@ -1,4 +1,4 @@
-//! What the pages show besides the agent's status. The gate reads it in the background, and only while somebody looks.
+//! What the pages show besides the agent's status. The gate reads it in the background, and only while it gets requests.
 
 use core::time::Duration;
 use std::cell::{Cell, RefCell};

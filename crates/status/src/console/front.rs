@@ -169,7 +169,7 @@ impl Front {
 }
 
 /// Returns the index of the connection to close: the oldest one without a key, of the sender that has most of them. So a
-/// flood closes neither a log nor the sign-in of somebody else.
+/// flood closes neither a log nor the sign-in of another sender.
 fn least_needed(visitors: &[&Visitor]) -> usize {
     let mut without_key = BTreeMap::<_, Vec<usize>>::new();
     for (index, visitor) in visitors.iter().enumerate() {

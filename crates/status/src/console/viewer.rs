@@ -85,7 +85,7 @@ fn words(action: &Action) -> (String, String, &'static str) {
         Action::Stop(unit) => of_unit(
             "Stop",
             unit,
-            "It stays off until somebody starts it, also after a reboot. The volumes keep their data.",
+            "It stays off until you start it, also after a reboot. The volumes keep their data.",
         ),
         Action::Start(unit) => of_unit(
             "Start",

@@ -103,7 +103,7 @@ earlier-scenarios: prerequisites ## Run the scenarios of an earlier release agai
 soak: prerequisites ## Run the kill sweeps and the scenarios that `make test` leaves out; slow [ARGS="roll join"] [ARGS=chaos|zfs]
 	@$(ACCEPTANCE) soak $(ARGS)
 
-bench: prerequisites ## Run the benchmarks of docs/performance.md [ARGS="plan create"] [ARGS=household HOUSEHOLD_UNITS=40]
+bench: prerequisites ## Run the benchmarks of docs/guides/reference-performance.md [ARGS="plan create"] [ARGS=household HOUSEHOLD_UNITS=40]
 	@$(ACCEPTANCE) bench $(ARGS)
 
 # With LAB_INCUS=7.0 the lab also has the images of acceptance/images/recipes, such as postgres:17.

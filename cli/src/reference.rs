@@ -5,7 +5,10 @@ use clap::{Arg, Command, CommandFactory};
 
 use crate::{Cli, USAGE_ERROR};
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/homelabctl.md");
+const PAGE: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../docs/guides/reference-homelabctl.md"
+);
 
 const OUTPUT: &str = "
 ## Output
@@ -31,7 +34,7 @@ fn the_page_is_up_to_date() {
     }
     assert!(
         std::fs::read_to_string(PAGE).is_ok_and(|stored| stored == page),
-        "docs/homelabctl.md is stale; run `make docs`"
+        "docs/guides/reference-homelabctl.md is stale; run `make docs`"
     );
 }
 
@@ -52,7 +55,8 @@ fn page() -> String {
     cli.build();
     let commands = leaves(&cli);
     let mut page = format!(
-        "<!-- Generated from the help texts by `make docs`. Change those instead. -->\n\n\
+        "---\npage_title: \"homelabctl\"\nsubcategory: \"Reference\"\ndescription: |-\n  Each command, its options and its exit codes.\n---\n\n\
+         <!-- Generated from the help texts by `make docs`. Change those instead. -->\n\n\
          # homelabctl\n\n{}.\n\n\
          `homelabctl --version` prints the version, and `--help` describes any command. \
          The options under [Connection](#connection) may also stand before the command.\n\n\

@@ -55,7 +55,7 @@ impl Rule {
 
 pub(crate) fn attribute() -> Attribute {
     Attribute::bool("strict").optional().describe(
-        "Whether an apply [refuses](reference/rollouts.md#strict-mode) changes that lose data, lock you out or ignore a \
+        "Whether an apply [refuses](https://github.com/homelab-ops/terraform-provider-homelab/blob/main/docs/guides/reference-rollouts.md#strict-mode) changes that lose data, lock you out or ignore a \
          changed secret; `true` if unset. With `false`, the provider only warns.",
     )
 }

@@ -95,8 +95,7 @@ fn examples(context: &Context) -> Result<()> {
 }
 
 fn guides(context: &Context) -> Result<()> {
-    let list = |folder| fs::read_dir(repository().join(folder));
-    let guides = list("docs/guides")?.chain(list("docs/reference")?);
+    let guides = fs::read_dir(repository().join("docs/guides"))?;
     let mut shown = 0;
     for (number, guide) in guides.enumerate() {
         let guide = guide?.path();
@@ -189,7 +188,7 @@ fn warnings(context: &Context) -> Result<()> {
     workspace.validate()?.failed()?.says("create")?;
 
     // Test only the guide's first HCL block, which OpenTofu must refuse. Another scenario validates the working block.
-    let guide = fs::read_to_string(repository().join("docs/reference/connections.md"))?;
+    let guide = fs::read_to_string(repository().join("docs/guides/reference-connections.md"))?;
     let refused = guide
         .split("```hcl\n")
         .nth(1)

@@ -10,7 +10,11 @@ use super::files::Files;
 use super::page::{deprecation, example, front_matter, with_final_newline};
 
 pub(super) fn page(name: &str, signature: &Signature, files: &Files) -> String {
-    let mut page = front_matter(&format!("{name} Function - homelab"), &signature.summary);
+    let mut page = front_matter(
+        &format!("{name} Function - homelab"),
+        None,
+        &signature.summary,
+    );
     let _ = write!(page, "# {name} (Function)\n\n");
     page.push_str(&deprecation(signature.deprecation.as_deref()));
     let _ = write!(page, "{}\n\n", signature.description);

@@ -42,18 +42,20 @@ pub(super) fn position(path: &str) -> usize {
 
 /// Whether `path` is a guide that is not generated.
 pub(super) fn is_written(path: &str) -> bool {
-    path.starts_with(GUIDES) && !is_generated(path)
+    path.starts_with(GUIDES) && !is_generated(path) && !is_topic(path)
 }
 
-/// Whether `path` is a page for look-up that is not generated from a schema.
+/// Whether `path` is a page for look-up that is not generated from a schema. These pages lie among the guides,
+/// because a registry shows no other folder.
 pub(super) fn is_topic(path: &str) -> bool {
-    path.starts_with("docs/reference/") || ["docs/limits.md", "docs/performance.md"].contains(&path)
+    path.starts_with("docs/guides/reference-")
 }
 
 /// Renders the guide, with one section for each page.
 pub(super) fn of_ephemerals(pages: &[(&str, String)]) -> String {
     let mut guide = front_matter(
         "Ephemeral resources",
+        Some("Reference"),
         "Keys and tokens that OpenTofu stores neither in the plan nor in the state.",
     );
     guide.push_str(

@@ -18,7 +18,7 @@ pub(super) fn index(
     pages: &BTreeMap<String, String>,
     files: &Files,
 ) -> String {
-    let mut page = front_matter("homelab Provider", &schema.description);
+    let mut page = front_matter("homelab Provider", None, &schema.description);
     page.push_str("# homelab Provider\n\n");
     page.push_str(&schema.description);
     page.push_str("\n\n");
@@ -46,7 +46,7 @@ fn reference(pages: &BTreeMap<String, String>, files: &Files) -> String {
         .get(guide::PATH)
         .map(|text| (guide::PATH, text.as_str()));
     format!(
-        "## Reference\n\n{}- Commands: [homelabctl](homelabctl.md)\n\n### Rules, limits and formats\n\n{}\n",
+        "## Reference\n\n{}\n### Commands, rules, limits and formats\n\n{}\n",
         String::from_iter(super::KINDS.iter().filter_map(row)),
         String::from_iter(
             topics
@@ -75,6 +75,7 @@ pub(super) fn resource(name: &str, resource: &dyn Resource, files: &Files) -> St
 pub(super) fn render(kind: Kind, name: &str, schema: &Schema, files: &Files) -> String {
     let mut page = front_matter(
         &format!("{name} {} - homelab", kind.word),
+        None,
         &schema.description,
     );
     page.push_str(&format!("# {name} ({})\n\n", kind.word));
@@ -87,11 +88,12 @@ pub(super) fn render(kind: Kind, name: &str, schema: &Schema, files: &Files) -> 
 }
 
 /// Renders the front matter that registries read: the title, and the first paragraph as plain text.
-pub(super) fn front_matter(title: &str, description: &str) -> String {
+pub(super) fn front_matter(title: &str, category: Option<&str>, description: &str) -> String {
+    let category = category.map_or_default(|name| format!("subcategory: \"{name}\"\n"));
     let paragraph = description.split("\n\n").next().unwrap_or_default();
     let plain = paragraph.replace(['`', '*'], "").replace('\n', " ");
     format!(
-        "---\npage_title: \"{title}\"\nsubcategory: \"\"\ndescription: |-\n  {plain}\n---\n\n\
+        "---\npage_title: \"{title}\"\n{category}description: |-\n  {plain}\n---\n\n\
          <!-- Generated from the schema and the examples by `make docs`. Change those instead. -->\n\n"
     )
 }

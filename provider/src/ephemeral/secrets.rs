@@ -12,7 +12,7 @@ impl EphemeralResource for Secrets {
         Schema::new(
             0,
             "Decrypts the secrets file of a project.\n\n`homelabctl secret` writes that file, and declares this resource in \
-             `secrets.tf`; see [Secrets](../guides/apps.md#give-it-secrets). OpenTofu stores the values neither in the plan nor in the \
+             `secrets.tf`; see [Secrets](https://github.com/homelab-ops/terraform-provider-homelab/blob/main/docs/guides/apps.md#give-it-secrets). OpenTofu stores the values neither in the plan nor in the \
              state. The resource needs no cluster.",
         )
         .attributes([

@@ -10,7 +10,7 @@ pub(crate) const ATTRIBUTE: &str = "start_without";
 /// `entries` is a sentence about what the resource can list.
 pub(crate) fn attribute(entries: &str) -> Attribute {
     Attribute::list(ATTRIBUTE, Type::String).optional().validate(validate_no_nulls).describe(format!(
-        "The data that an apply may leave behind in [strict mode](../reference/rollouts.md#strict-mode). {entries} \
+        "The data that an apply may leave behind in [strict mode](https://github.com/homelab-ops/terraform-provider-homelab/blob/main/docs/guides/reference-rollouts.md#strict-mode). {entries} \
          A change restarts nothing."
     ))
 }

@@ -6,7 +6,7 @@ use anyhow::{Result, bail, ensure};
 
 use super::project::Facts;
 
-pub(super) const GUIDE: &str = "docs/reference/differences-from-docker.md";
+pub(super) const GUIDE: &str = "docs/guides/reference-differences-from-docker.md";
 
 /// The value of a fact that a probe didn't report.
 const ABSENT: &str = "nothing";

@@ -6,7 +6,7 @@ use crate::tofu::repository;
 
 /// Returns the commands of the first shell block below `heading`, split into words and without comments.
 pub(super) fn commands(heading: &str) -> Result<Vec<Vec<String>>> {
-    let file = repository().join("docs/reference/machines.md");
+    let file = repository().join("docs/guides/reference-machines.md");
     let guide =
         std::fs::read_to_string(&file).with_context(|| format!("reading {}", file.display()))?;
     let finding = || format!("finding commands under {heading:?} in {}", file.display());

@@ -64,7 +64,8 @@ pub(super) fn run(context: &Context) -> Result<()> {
     shell(&format!("{commit}; rm extra.tf; {sync}"))?.says("TF_VAR_NAME")?;
     shell(&format!("TF_VAR_extra=set {sync}"))?.says("commit a `backend` block")?;
 
-    let [destroy, uninstall, delete_data, remove] = blocks("docs/reference/uninstall.md", "sh")?;
+    let [destroy, uninstall, delete_data, remove] =
+        blocks("docs/guides/reference-uninstall.md", "sh")?;
     shell("homelabctl uninstall --delete-data --yes")?
         .failed()?
         .says("still has app agent")?;

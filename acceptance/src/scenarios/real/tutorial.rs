@@ -64,7 +64,7 @@ pub(super) fn rebuild(context: &Context) -> Result<()> {
         .iter()
         .filter(|member| member.name() != survivor)
         .try_for_each(Member::power_off)?;
-    let [forget, restore] = blocks("docs/reference/machines.md", "sh")?;
+    let [forget, restore] = blocks("docs/guides/reference-machines.md", "sh")?;
     tutorial
         .shell(&format!(
             "homelabctl status || echo no quorum; sleep 20; homelabctl release-leases {survivor} --yes; \

@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result};
 
 use crate::tofu::repository;
 
-const PAGE: &str = "docs/reference/state.md";
+const PAGE: &str = "docs/guides/reference-state.md";
 
 /// Returns the code blocks of one language between `heading` and the next heading.
 pub(super) fn blocks<const N: usize>(heading: &str, language: &str) -> Result<[String; N]> {

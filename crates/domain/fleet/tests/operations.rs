@@ -10,7 +10,7 @@ use domain_fleet::operation::{Kind, Rule, Stage, State, rule};
 
 const PAGE: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
-    "/../../../docs/reference/overlapping-operations.md"
+    "/../../../docs/guides/reference-overlapping-operations.md"
 );
 const HEAD: &str = "| While this runs | These wait or refuse | These take over |\n|---|---|---|\n";
 

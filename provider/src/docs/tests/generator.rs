@@ -6,7 +6,7 @@ use super::super::files::Files;
 use super::super::{pages, wrong_examples};
 use super::sample::Sample;
 
-const FRONT: &str = "subcategory: \"\"\ndescription: |-\n  ";
+const FRONT: &str = "description: |-\n  ";
 const NOTE: &str = "\n---\n\n<!-- Generated from the schema and the examples by `make docs`. Change those instead. -->\n\n";
 
 #[test]
@@ -123,7 +123,7 @@ fn the_index_shows_the_guides() {
             "---\npage_title: \"The first\"\ndescription: |-\n  Is first.\n---\n",
         ),
         (
-            "docs/reference/rules.md",
+            "docs/guides/reference-rules.md",
             "---\npage_title: \"Rules\"\ndescription: |-\n  Has rules.\n---\n",
         ),
     ]);
@@ -134,7 +134,7 @@ fn the_index_shows_the_guides() {
     );
     assert!(
         page.contains("## Guides\n\n- [The first](guides/first.md): Is first.\n")
-            && page.contains("formats\n\n- [Rules](reference/rules.md): Has rules.\n- [Ephemeral resources](guides/"),
+            && page.contains("formats\n\n- [Rules](guides/reference-rules.md): Has rules.\n- [Ephemeral resources](guides/"),
         "{page}"
     );
 }

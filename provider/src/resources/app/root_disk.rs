@@ -26,7 +26,7 @@ pub(super) fn attribute() -> Attribute {
     ])
     .optional()
     .describe(
-        "The root disk of a [virtual machine or a system container](../reference/storage.md#virtual-machines-and-kept-root-disks). Only a \
+        "The root disk of a [virtual machine or a system container](https://github.com/homelab-ops/terraform-provider-homelab/blob/main/docs/guides/reference-storage.md#virtual-machines-and-kept-root-disks). Only a \
          `generic-exclusive` app with one replica and without an OCI image can keep it.",
     )
 }

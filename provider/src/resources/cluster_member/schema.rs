@@ -82,7 +82,7 @@ Attribute::single("on_destroy", [
              an apply: set it, apply, then remove the member.",
         ),
         Attribute::bool("allow_lockout").optional().describe(
-            "Whether an apply in [strict mode](../reference/rollouts.md#strict-mode) may remove or replace the member \
+            "Whether an apply in [strict mode](https://github.com/homelab-ops/terraform-provider-homelab/blob/main/docs/guides/reference-rollouts.md#strict-mode) may remove or replace the member \
              although it runs IncusOS. You must then erase the machine to use it again. Apply this setting before the removal.",
         ),
         timeouts_attribute(&["create", "update", "delete"]),

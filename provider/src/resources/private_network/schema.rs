@@ -6,7 +6,7 @@ pub(super) fn schema() -> Schema {
     let computed = |attribute: Attribute| attribute.computed().keep_prior();
     Schema::new(
         0,
-        "Manages a [private network](../reference/networking.md#private-networks), whose apps reach each other by name on any \
+        "Manages a [private network](https://github.com/homelab-ops/terraform-provider-homelab/blob/main/docs/guides/reference-networking.md#private-networks), whose apps reach each other by name on any \
          member. Apps and jobs join it with `private_networks`. The traffic between members isn't encrypted.\n\n\
          It needs Incus 7.0.2, and members on one LAN segment. All members must be online to create or destroy it. A \
          destroyed network stays until its last app has left.",

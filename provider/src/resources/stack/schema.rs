@@ -10,7 +10,7 @@ pub(super) fn schema() -> Schema {
         0,
         "Manages a stack: apps that run on one member, reach each other by name, and can share volumes. An app joins a \
          stack by setting `stack`. A stack that has apps can't be destroyed.\n\n\
-         A port that no `service` publishes [answers only](../reference/networking.md#who-can-connect) the stack and its private networks.",
+         A port that no `service` publishes [answers only](https://github.com/homelab-ops/terraform-provider-homelab/blob/main/docs/guides/reference-networking.md#who-can-connect) the stack and its private networks.",
     )
     .attributes([
         Attribute::string("name").required().replace().describe(
@@ -28,7 +28,7 @@ pub(super) fn schema() -> Schema {
              a member that is evacuated or removed.",
         ),
         Attribute::bool("isolated").optional().describe(
-            "Whether the stack gets [a bridge of its own](../reference/apps.md#isolation). The apps then can't reach the Incus API, and their names also resolve by DNS. Each `service` needs \
+            "Whether the stack gets [a bridge of its own](https://github.com/homelab-ops/terraform-provider-homelab/blob/main/docs/guides/reference-apps.md#isolation). The apps then can't reach the Incus API, and their names also resolve by DNS. Each `service` needs \
              an `address`. A change starts a new generation of each app. Needs Incus 7.0.2.",
         ),
         volumes(),

@@ -17,7 +17,7 @@ pub(super) fn schema() -> Schema {
          certificates that are trusted already, and revokes only certificates that it has had. It never revokes the one \
          with which the provider connects.\n\n\
          A destroy revokes the client and metrics certificates, and keeps the break-glass certificate. \
-         [Access and certificates](../guides/certificates.md) has the steps of a rotation.",
+         [Access and certificates](https://github.com/homelab-ops/terraform-provider-homelab/blob/main/docs/guides/certificates.md) has the steps of a rotation.",
     )
     .attributes([
         Attribute::string("break_glass_certificate").required().describe(

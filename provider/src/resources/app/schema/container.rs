@@ -105,7 +105,7 @@ fn reload() -> Attribute {
     ])
     .optional()
     .describe(
-        "[Changes the content in the running workload](../reference/rollouts.md#reload-a-file), without a new \
+        "[Changes the content in the running workload](https://github.com/homelab-ops/terraform-provider-homelab/blob/main/docs/guides/reference-rollouts.md#reload-a-file), without a new \
          generation. If the reload or the health check fails, the previous content returns. Set exactly one of `signal` \
          and `command`.",
     )
@@ -136,7 +136,7 @@ pub(super) fn mounts() -> Attribute {
     ])
     .optional()
     .describe(
-        "Folders of the member or [of a NAS](../guides/storage.md#mount-a-share-of-a-nas) to mount into the workload, by name. Set exactly \
+        "Folders of the member or [of a NAS](https://github.com/homelab-ops/terraform-provider-homelab/blob/main/docs/guides/storage.md#mount-a-share-of-a-nas) to mount into the workload, by name. Set exactly \
          one of `source`, `nfs` and `smb` for each. With a `source` in a cluster, also set one of `placement.member`, \
          `stack`, `replicas = \"per-node\"` or the mount's `same_everywhere`.",
     )
@@ -153,7 +153,7 @@ pub(super) fn stack() -> [Attribute; 3] {
              doesn't start a rollout.",
         ),
         Attribute::list("needs", Type::String).optional().validate(validate_no_nulls).describe(
-            "The names of the apps that [start before this one and stop after it](../reference/apps.md#start-order), such as \
+            "The names of the apps that [start before this one and stop after it](https://github.com/homelab-ops/terraform-provider-homelab/blob/main/docs/guides/reference-apps.md#start-order), such as \
              `[homelab_app.db.name]`. The reference also orders the apply, as `depends_on` does. A change restarts nothing.",
         ),
     ]

@@ -7,7 +7,7 @@ use crate::given::validate_no_nulls;
 pub(super) fn attributes() -> [Attribute; 5] {
     [
         list("private_networks").describe(
-            "The names of up to 32 [private networks](../reference/networking.md#private-networks). Their apps reach all ports of \
+            "The names of up to 32 [private networks](https://github.com/homelab-ops/terraform-provider-homelab/blob/main/docs/guides/reference-networking.md#private-networks). Their apps reach all ports of \
              each other by name, on any member.",
         ),
         Attribute::map("private_aliases", Type::list(Type::String)).optional().validate(validate_no_nulls).describe(
@@ -15,12 +15,12 @@ pub(super) fn attributes() -> [Attribute; 5] {
         ),
         lan(),
         text("network_of").describe(
-            "The name of an exclusive app of the same stack [whose network this app uses](../guides/networking.md#send-an-app-through-a-vpn), \
+            "The name of an exclusive app of the same stack [whose network this app uses](https://github.com/homelab-ops/terraform-provider-homelab/blob/main/docs/guides/networking.md#send-an-app-through-a-vpn), \
              such as a VPN client. This app then has no card. It stops before that app, and starts once that app is healthy. \
              After a boot, only the agent or an apply starts it.",
         ),
         Attribute::bool("reaches_all_ports").optional().describe(
-            "Whether this app may connect to [the unpublished ports](../reference/networking.md#who-can-connect) of all stacks \
+            "Whether this app may connect to [the unpublished ports](https://github.com/homelab-ops/terraform-provider-homelab/blob/main/docs/guides/reference-networking.md#who-can-connect) of all stacks \
              on its member, except isolated ones. Prefer `private_networks`, which also work between members.",
         ),
     ]
@@ -49,7 +49,7 @@ fn lan() -> Attribute {
         list("ports").describe("The ports that `endpoints` lists, such as `8123` or `53/udp`. All other ports are open too. A change starts no new generation."),
     ];
     Attribute::single("lan", attributes).optional().describe(
-        "Makes an exclusive app with one replica [a machine of the LAN](../guides/networking.md#put-an-app-on-the-lan), with its own \
+        "Makes an exclusive app with one replica [a machine of the LAN](https://github.com/homelab-ops/terraform-provider-homelab/blob/main/docs/guides/networking.md#put-an-app-on-the-lan), with its own \
          addresses and with multicast. `lan = {}` uses DHCP. Set it instead of `service`.",
     )
 }

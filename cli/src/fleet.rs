@@ -6,7 +6,7 @@ mod connection;
 mod console;
 mod cp;
 mod data;
-#[cfg(target_os = "linux")]
+#[cfg(unix)]
 mod device;
 mod df;
 mod doctor;
@@ -21,7 +21,7 @@ mod logs;
 mod migrate;
 mod moves;
 mod names;
-#[cfg(target_os = "linux")]
+#[cfg(unix)]
 mod nats_server;
 mod notify;
 mod outdated;
@@ -251,7 +251,7 @@ pub(crate) enum Command {
     #[command(subcommand)]
     Agent(Agent),
     /// Set up and look into devices, which run apps with Podman; Linux only
-    #[cfg(target_os = "linux")]
+    #[cfg(unix)]
     #[command(subcommand)]
     Device(device::Command),
 }
@@ -285,7 +285,7 @@ pub(crate) fn run(command: Command, intent: Option<Intent>) -> Result<ExitCode> 
             Command::Status(args) => return Box::pin(status::run(args)).await,
             Command::Migrate(args) => return Box::pin(migrate::run(args)).await,
             Command::Sync(args) => return Box::pin(sync::run(args)).await,
-            #[cfg(target_os = "linux")]
+            #[cfg(unix)]
             Command::Device(command) => return Box::pin(device::run(command)).await,
             Command::Files(args) => return Box::pin(files::run(args)).await,
             Command::Outdated(args) => return Box::pin(outdated::run(args)).await,

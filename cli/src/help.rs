@@ -101,7 +101,7 @@ const EXAMPLES: &[&str] = &[
     "image write --seed m1.tar --base IncusOS.img.gz --output m1.img",
     "recovery-keys",
     "tunnel laptop.conf",
-    #[cfg(target_os = "linux")]
+    #[cfg(unix)]
     "device status",
     "agent deploy",
     "notify-test",

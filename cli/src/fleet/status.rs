@@ -188,7 +188,7 @@ impl Scope {
 
     /// Returns the devices, if the status is about the whole fleet and the user has named a NATS server.
     async fn devices(&self) -> Result<Vec<DeviceView>, String> {
-        #[cfg(target_os = "linux")]
+        #[cfg(unix)]
         if self.app.is_none() && self.stack.is_none() && super::nats_server::is_configured() {
             return super::nats_server::devices()
                 .await

@@ -41,7 +41,7 @@ fn load() -> Vec<CertificateDer<'static>> {
     rustls_native_certs::load_native_certs().certs
 }
 
-/// Reads the CA bundle file of macOS. Reading the keychain would need Apple's SDK, which our Linux build host lacks.
+/// Reads the CA bundle file of macOS instead of the keychain, so this crate links without Apple's frameworks.
 #[cfg(target_os = "macos")]
 fn load() -> Vec<CertificateDer<'static>> {
     use rustls::pki_types::pem::PemObject as _;

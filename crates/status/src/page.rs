@@ -13,7 +13,9 @@ use askama::Template;
 use domain_automation::console::View;
 use jiff::Timestamp;
 
-pub(crate) use self::console::{console_asset, render_view};
+#[cfg(target_os = "linux")]
+pub(crate) use self::console::console_asset;
+pub(crate) use self::console::render_view;
 use self::tone::Tone;
 use crate::console::Viewer;
 use crate::model::{App, AppState, DataCopy, Finding, Job, MemberState};

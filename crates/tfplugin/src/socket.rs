@@ -19,7 +19,7 @@ use crate::host::{ConnectionGuard, Host};
 use crate::log;
 
 /// The operating system's limit for a Unix socket path, including the terminating NUL.
-const LONGEST_PATH: usize = 108;
+const LONGEST_PATH: usize = if cfg!(target_os = "linux") { 108 } else { 104 };
 
 /// The timeout for a client's TLS handshake.
 const TLS_HANDSHAKE_TIME: Duration = Duration::from_secs(10);

@@ -1,6 +1,7 @@
 //! `homelabctl init`: writes a project into the working folder, or adds modules to one.
 
 mod discover;
+mod lock;
 mod modules;
 mod scaffold;
 mod upgrade;
@@ -31,7 +32,7 @@ pub(crate) struct Init {
     /// Only copy this module to modules/NAME; repeatable
     #[arg(long = "module", value_name = "NAME", conflicts_with_all = ["new_cluster", "Connection"])]
     modules: Vec<Module>,
-    /// Replace the project's modules, or those of --module, with the ones of this release. Each old folder stays as modules/NAME.old
+    /// Replace the project's modules, or those of --module, with the ones of this release. Each old folder stays as modules/NAME.old. Without --module, also let `tofu init` accept a rebuilt provider
     #[arg(long, conflicts_with_all = ["new_cluster", "Connection"])]
     upgrade: bool,
     #[command(flatten)]

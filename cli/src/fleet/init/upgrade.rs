@@ -1,15 +1,17 @@
-//! `homelabctl init --upgrade`: replaces the project's modules. The old folders stay, because users may have edited them.
+//! `homelabctl init --upgrade`: replaces the project's modules, and unlocks a provider that the user has built. The old
+//! folders stay, because users may have edited them.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::ValueEnum as _;
 
+use super::lock;
 use super::modules::Module;
 use crate::fleet::Result;
 use crate::new_files;
 
-/// Without `named` modules, it upgrades all that the project has.
+/// Without `named` modules, it upgrades all that the project has, and the lock file.
 pub(super) fn run(project: &Path, named: &[Module]) -> Result<String> {
     let exists = |module: &&Module| {
         let folder = project.join(module.files().0);
@@ -50,8 +52,25 @@ pub(super) fn run(project: &Path, named: &[Module]) -> Result<String> {
             },
         );
     }
+    if named.is_empty() && project.join(lock::FILE).exists() {
+        let has_unlocked = lock::forget_own_build(project)
+            .map_err(|error| format!("can't change {}: {error}", lock::FILE))?;
+        has_changed |= has_unlocked;
+        lines.push(if has_unlocked {
+            format!(
+                "Removed the checksum of the provider's last build from {}.",
+                lock::FILE
+            )
+        } else {
+            format!("{} needs no change.", lock::FILE)
+        });
+    }
     if lines.is_empty() {
-        return Err("this folder has no module of homelab in modules/. Run the command in your project's folder".into());
+        return Err(format!(
+            "this folder has no module of homelab in modules/, and no {}. Run the command in your project's folder",
+            lock::FILE
+        )
+        .into());
     }
     lines.extend(has_changed.then(|| {
         "\nNext, read the changelog, and run `tofu init -upgrade` and `tofu apply`.".to_owned()
@@ -118,6 +137,23 @@ mod tests {
         let kept = ["proxy.old/gone.tf", "proxy.old2/main.tf"]
             .map(|name| fs::read_to_string(path(name)).expect("a file"));
         assert_eq!(kept, ["first", "second"]);
+    }
+
+    #[test]
+    fn only_an_upgrade_of_everything_unlocks_the_provider() {
+        let project = tempfile::tempdir().expect("a folder");
+        let file = project.path().join(lock::FILE);
+        let entry = "provider \"registry.opentofu.org/homelab-ops/homelab\" {\n}\n";
+        let locked = || fs::read_to_string(&file).expect("a file");
+        fs::write(&file, entry).expect("a file");
+        let printed = run(project.path(), &[]).expect("an upgrade without modules");
+        assert!(printed.contains("`tofu init -upgrade`"), "{printed}");
+        assert_eq!(locked(), "");
+
+        fs::write(&file, entry).expect("a file");
+        fs::create_dir_all(project.path().join("modules/proxy")).expect("a folder");
+        run(project.path(), &[Module::Proxy]).expect("an upgrade");
+        assert_eq!(locked(), entry);
     }
 
     #[test]

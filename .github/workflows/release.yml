@@ -39,7 +39,7 @@ jobs:
           rustup target add aarch64-unknown-linux-gnu aarch64-apple-darwin x86_64-apple-darwin x86_64-pc-windows-gnu
           rustup target add aarch64-unknown-linux-musl x86_64-unknown-linux-musl
           python3 -m venv /opt/zig
-          /opt/zig/bin/pip install cargo-zigbuild==0.24.1
+          /opt/zig/bin/pip install cargo-zigbuild==0.25.1 ziglang==0.17.1
           echo /opt/zig/bin >>"$GITHUB_PATH"
       - run: make release VERSION="${GITHUB_REF_NAME#v}" TARGETS="linux_amd64 linux_arm64 darwin_amd64 darwin_arm64 windows_amd64"
       - uses: actions/upload-artifact@v4
@@ -75,11 +75,22 @@ jobs:
           printenv GPG_PRIVATE_KEY | gpg --batch --import
           key=$(gpg --batch --list-secret-keys --with-colons | awk -F : '$1 == "fpr" { print $10; exit }')
           packaging/sign "$key" dist
-      # gh publishes the release after the last upload, so a registry never sees it without the manifest.
-      - name: Publish the release
+      # A registry could take one of these files for the provider's. They get a tag that is no version number, which
+      # registries skip. If the next step has failed, a second run finds this release.
+      - name: Publish homelabctl and the files for devices
         env:
           GH_TOKEN: ${{ github.token }}
-        run: gh release create "$GITHUB_REF_NAME" --verify-tag --title "$GITHUB_REF_NAME" --notes-file dist/notes.md dist/*_*
+        run: |
+          tag=homelabctl-$GITHUB_REF_NAME
+          [ "$(gh release view "$tag" --json isDraft --jq .isDraft)" = false ] ||
+            gh release create "$tag" --target "$GITHUB_SHA" --title "homelabctl $GITHUB_REF_NAME" --latest=false \
+              --notes "homelabctl and the files for devices. The release $GITHUB_REF_NAME has the provider and the changes." \
+              dist/homelabctl/*
+      # gh publishes the release after the last upload, so a registry never sees it without the manifest.
+      - name: Publish the provider
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: gh release create "$GITHUB_REF_NAME" --verify-tag --title "$GITHUB_REF_NAME" --notes-file dist/notes.md dist/provider/*
 
   modules:
     needs: provider

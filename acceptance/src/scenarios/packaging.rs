@@ -1,8 +1,11 @@
 //! Tests that OpenTofu and the provider registries accept the output of `make install` and `make release`. The tests
 //! pass a prebuilt provider to both commands, so nothing is compiled here.
 
+mod install;
 pub(super) mod installed;
+mod mirror;
 mod modules;
+mod platforms;
 mod refusals;
 
 use std::fs;
@@ -20,22 +23,34 @@ use crate::workspace::Workspace;
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "init_finds_an_installed_provider_and_locks_it",
-        proves: "After make install an ordinary tofu init finds the provider, locks it, and notices another build.",
+        proves: "After make install, OpenTofu and Terraform find the provider and lock it. OpenTofu refuses another \
+                 build until `homelabctl init --upgrade` has run.",
         group: "packaging",
-        needs: &[],
+        needs: &[Need::OpenTofu, Need::Terraform],
         seconds: 5,
         tier: Tier::Test,
-        run: install,
+        run: install::run_scenario,
     },
     Scenario {
         name: "a_release_has_the_files_that_registries_need",
         proves: "A release has correctly named archives, manifest, checksums and signatures. It is reproducible, and \
-                 `tofu init` installs the provider from its archive.",
+                 `tofu init` installs the provider from its archive. macOS gets the provider, and Windows only \
+                 homelabctl.",
         group: "packaging",
         needs: &[],
         seconds: 15,
         tier: Tier::Test,
         run: release,
+    },
+    Scenario {
+        name: "both_programs_install_a_release_from_its_mirror",
+        proves: "OpenTofu and Terraform install the provider and a module through the protocols of a registry, and \
+                 check the signature. Both refuse an altered archive and altered checksums.",
+        group: "packaging",
+        needs: &[Need::OpenTofu, Need::Terraform],
+        seconds: 40,
+        tier: Tier::Soak,
+        run: mirror::both_programs,
     },
     Scenario {
         name: "an_invalid_release_is_refused",
@@ -110,7 +125,6 @@ fn packaging(program: &str, context: &Context) -> Command {
         "PUBLISHED",
         "DIST",
         "PLUGINS",
-        "REGISTRY",
         "BIN",
         "PREBUILT_HOMELABCTL",
         "PREBUILT_DEVICE",
@@ -120,68 +134,8 @@ fn packaging(program: &str, context: &Context) -> Command {
     command
 }
 
-fn install(context: &Context) -> Result<()> {
-    let mut workspace = context.workspace("packaging-install")?;
-    // Use an empty CLI configuration, to test OpenTofu's default search for providers.
-    workspace.write("home/empty.rc", "")?;
-    let settings = workspace.folder().join("home/empty.rc");
-    workspace.set("TF_CLI_CONFIG_FILE", &settings.to_string_lossy());
-    workspace.main(NETWORK)?;
-
-    context.programs.agent()?;
-    let home = workspace.folder().join("home");
-    let told = run(packaging("install", context)
-        .env("HOME", &home)
-        .env("PREBUILT_HOMELABCTL", context.programs.homelabctl()?))?;
-    expect_agent(&home.join(".local/share/homelab"))?;
-    let plugins = home.join(".terraform.d/plugins/registry.opentofu.org/homelab-ops/homelab");
-    expect_agent(&plugins.join(source_version()?).join(platform()?))?;
-    let homelabctl = home.join(".local/bin/homelabctl");
-    run(&mut tool(&homelabctl.to_string_lossy(), &["--version"]))?;
-    ensure!(
-        !told.contains(".terraform.lock.hcl"),
-        "there is no lock file yet: {told}"
-    );
-    expect_locked(&workspace)?;
-    workspace
-        .run(&["init", "-no-color", "-lockfile=readonly"])?
-        .succeeded()?;
-    expect_addresses(&workspace)?;
-
-    // The checksum also covers the images of the agent.
-    let installed = plugins.join(source_version()?).join(platform()?);
-    for image in fs::read_dir(installed.join("agent"))? {
-        fs::write(image?.path(), "another agent")?;
-    }
-    let told = run(packaging("install", context).env("HOME", &home))?;
-    ensure!(
-        told.contains(".terraform.lock.hcl"),
-        "another agent goes unnoticed: {told}"
-    );
-
-    // Another build of the same version fails the lock file's checksum, so `make install` must mention the lock file.
-    let other = workspace.folder().join("other-build");
-    fs::copy(context.programs.provider(), &other)?;
-    fs::write(
-        &other,
-        [fs::read(&other)?, b"another build".to_vec()].concat(),
-    )?;
-    let told = run(packaging("install", context)
-        .env("HOME", &home)
-        .env("PREBUILT", &other))?;
-    ensure!(
-        told.contains(".terraform.lock.hcl"),
-        "the installation does not tell of lock files: {told}"
-    );
-    workspace
-        .run(&["init", "-no-color"])?
-        .failed()?
-        .says("checksums")?;
-    fs::remove_file(workspace.folder().join(".terraform.lock.hcl"))?;
-    expect_locked(&workspace)
-}
-
 fn release(context: &Context) -> Result<()> {
+    platforms::check(context)?;
     let mut workspace = context.workspace("packaging-release")?;
     let version = source_version()?;
     let platform = platform()?;
@@ -214,20 +168,29 @@ fn release(context: &Context) -> Result<()> {
             platform.trim_start_matches("linux_")
         )
     });
-    let mut expected = vec![
-        for_devices[0].clone(),
-        for_devices[1].clone(),
-        archive.clone(),
-        manifest.clone(),
-        sums.clone(),
-        signature.clone(),
-        operators(&format!("{platform}.zip")),
-        operators("SHA256SUMS"),
+    ensure!(
+        names(&first)? == ["homelabctl", "modules", "provider"],
+        "{:?} are there",
+        names(&first)?
+    );
+    let (first_tools, second_tools) = (first.join("homelabctl"), second.join("homelabctl"));
+    let (first, second) = (first.join("provider"), second.join("provider"));
+    let operators_sums = operators("SHA256SUMS");
+    let [package, image] = for_devices;
+    let expected = [
+        package,
+        image,
+        operators_sums.clone(),
         operators("SHA256SUMS.sig"),
-        "modules".to_owned(),
+        operators(&format!("{platform}.zip")),
     ];
-    expected.sort();
-    ensure!(names(&first)? == expected, "{:?} are there", names(&first)?);
+    let found = names(&first_tools)?;
+    ensure!(found == expected, "{found:?} are beside homelabctl");
+    let found = names(&first)?;
+    ensure!(
+        found == [&*sums, &signature, &archive, &manifest],
+        "a registry would get {found:?}"
+    );
 
     let read: Value = serde_json::from_slice(&fs::read(first.join(&manifest))?)?;
     ensure!(
@@ -266,20 +229,28 @@ fn release(context: &Context) -> Result<()> {
         refuted.as_ref().is_err_and(is_bad),
         "gpg should report a bad signature for the altered file: {refuted:?}"
     );
-    let checked =
-        run(tool("sha256sum", &["--check", &operators("SHA256SUMS")]).current_dir(&first))?;
+    let checked = run(tool("sha256sum", &["--check", &operators_sums]).current_dir(&first_tools))?;
     ensure!(
         checked.lines().count() == 3,
         "not everything has a checksum: {checked}"
     );
-    for same in [&archive, &sums, &operators("SHA256SUMS")] {
+    let verifying = &["--batch", "--verify", &operators("SHA256SUMS.sig")];
+    run(tool("gpg", verifying)
+        .arg(&operators_sums)
+        .env("GNUPGHOME", &keys.folder)
+        .current_dir(&first_tools))?;
+    for (one, other, same) in [
+        (&first, &second, &archive),
+        (&first, &second, &sums),
+        (&first_tools, &second_tools, &operators_sums),
+    ] {
         ensure!(
-            fs::read(first.join(same))? == fs::read(second.join(same))?,
+            fs::read(one.join(same))? == fs::read(other.join(same))?,
             "{same} differs the second time"
         );
     }
 
-    let operators = first.join(operators(&format!("{platform}.zip")));
+    let operators = first_tools.join(operators(&format!("{platform}.zip")));
     let unpacked = workspace.folder().join("operators");
     let (operators, to) = (operators.to_string_lossy(), unpacked.to_string_lossy());
     run(&mut tool("unzip", &["-q", &operators, "-d", &to]))?;

@@ -36,10 +36,10 @@ impl Installed {
                 ".terraform.d/plugins/{registry}/homelab-ops/homelab"
             ));
             fs::create_dir_all(&folder)?;
-            fs::hard_link(dist.join(&archive), folder.join(&archive))?;
+            fs::hard_link(dist.join("provider").join(&archive), folder.join(&archive))?;
         }
         workspace.write("home/tofu.rc", "")?;
-        let archive = dist.join(format!("homelabctl_{version}_{platform}.zip"));
+        let archive = dist.join(format!("homelabctl/homelabctl_{version}_{platform}.zip"));
         run(tool("unzip", &["-q", "-d"])
             .arg(home.join("homelab"))
             .arg(archive))?;

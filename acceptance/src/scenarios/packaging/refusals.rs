@@ -67,10 +67,13 @@ pub(super) fn release(context: &Context) -> Result<()> {
     ensure!(!dist.exists(), "a refused release leaves something behind");
 
     releasing(&[("TARGETS", &own)])?;
-    let archives = names(&dist)?
-        .into_iter()
-        .filter(|name| name.ends_with(".zip"));
-    ensure!(archives.count() == 2, "{:?}", names(&dist)?);
+    let files = [
+        names(&dist.join("provider"))?,
+        names(&dist.join("homelabctl"))?,
+    ]
+    .concat();
+    let archives = files.iter().filter(|name| name.ends_with(".zip"));
+    ensure!(archives.count() == 2, "{files:?}");
     Ok(())
 }
 

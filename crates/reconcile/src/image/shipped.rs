@@ -121,6 +121,9 @@ fn file_name(architecture: &str) -> String {
 /// `../share/homelab/agent` exists, returns the latter, which `make install` creates for `homelabctl`.
 pub fn folder() -> Option<PathBuf> {
     let program = std::env::current_exe().ok()?;
+    // macOS returns the path of a symbolic link to the program.
+    #[cfg(target_os = "macos")]
+    let program = program.canonicalize().unwrap_or(program);
     let beside = program.parent()?.join("agent");
     let shared = program.parent()?.parent()?.join("share/homelab/agent");
     Some(if !beside.is_dir() && shared.is_dir() {

@@ -15,10 +15,10 @@ use crate::scenario::{Context, Need, Scenario, Tier};
 pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
     name: "a_dead_lease_leads_to_recovery_and_a_pulled_cable_does_not",
     proves: "On lvmcluster with sanlock, an app stays on a member that has only lost its LAN. After a power cut it \
-             restarts on the other member with its data, without a person.",
+             restarts on the other member with its data, without a person. So does a stack of two apps.",
     group: "shared-storage",
     needs: &[Need::Incus7],
-    seconds: 1500,
+    seconds: 2100,
     tier: Tier::Soak,
     run,
 }];
@@ -66,11 +66,13 @@ fn run(context: &Context) -> Result<()> {
         "provider \"homelab\" {{\n  strict = false\nendpoints = [{:?}]\nshared_pool = \"shared\"\n}}\n",
         endpoint(observer.socket())
     );
-    workspace.main(&(provider + &agent("") + &db.exclusive_hcl().replace("\"30s\"", "\"5m\"")))?;
+    let apps = db.exclusive_hcl() + &stack();
+    workspace.main(&(provider + &agent("") + &apps.replace("\"30s\"", "\"10m\"")))?;
+    workspace.set_timeout(2 * TIMEOUT);
     workspace.apply()?.succeeded()?;
     machines.shell(
         1,
-        "incus exec db-g0 -- sh -c 'echo kept >/data/row && sync'",
+        "for app in db notes; do incus exec $app-g0 -- sh -c 'echo kept >/data/row && sync' || exit; done",
     )?;
     until("the lease of m2 is recorded", &|| {
         Ok(observer
@@ -100,22 +102,36 @@ fn run(context: &Context) -> Result<()> {
 
     machines.control("cut 2")?;
     let cut_at = Instant::now();
-    until("db runs on m1", &|| {
-        observer
-            .only_workload("db")
-            .map(|db| db.location == "m1" && db.is_running())
-    })?;
-    eprintln!("db runs on m1 {:.0?} after the power cut", cut_at.elapsed());
-    ensure!(
-        machines
-            .shell(1, "incus exec db-g0 -- cat /data/row")?
-            .trim()
-            == "kept",
-        "the data is lost"
-    );
+    for app in ["db", "notes", "reader"] {
+        until(&format!("{app} runs on m1"), &|| {
+            let workload = observer.only_workload(app)?;
+            Ok(workload.location == "m1" && workload.is_running())
+        })?;
+        eprintln!(
+            "{app} runs on m1 {:.0?} after the power cut",
+            cut_at.elapsed()
+        );
+        let row = machines.shell(1, &format!("incus exec {app}-g0 -- cat /data/row"))?;
+        ensure!(row.trim() == "kept", "the data of {app} is lost");
+    }
     let history = ctl("history")?;
     ensure!(history.contains("sanlock"), "{history}");
     Ok(())
+}
+
+/// Declares a stack on m2, whose two apps share its volume.
+fn stack() -> String {
+    let app = |name| {
+        App {
+        more: "stack = homelab_stack.notes.name\nvolumes = { data = { path = \"/data\", from_stack = \"data\" } }\n".to_owned(),
+        ..App::new(name, 1, VERSION_1)
+    }
+    };
+    "resource \"homelab_stack\" \"notes\" {\nname = \"notes\"\nmember = \"m2\"\n\
+     volumes = { data = { class = \"replicated\" } }\ndepends_on = [homelab_app.agent]\n}\n"
+        .to_owned()
+        + &app("notes").exclusive_hcl()
+        + &app("reader").hcl()
 }
 
 /// Forms a cluster of two with a local and a shared pool.
@@ -131,9 +147,12 @@ fn form_cluster(machines: &Machines) -> Result<Observer> {
     machines.shell(
         1,
         "set -e; for member in m1 m2; do
+           incus network create incusbr0 --target $member
            incus storage create local dir --target $member
            incus storage create shared lvmcluster source=/dev/vdb --target $member
          done
+         incus network create incusbr0 ipv4.address=10.77.0.1/24 ipv6.address=none
+         incus profile device add default eth0 nic network=incusbr0
          incus storage create local dir
          incus storage create shared lvmcluster volume.size=256MiB
          incus profile device add default root disk path=/ pool=local",

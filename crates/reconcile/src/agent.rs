@@ -109,6 +109,10 @@ async fn execute(
             Box::pin(moves::take_over(context, &unit)).await,
             format!("moving {unit}"),
         ),
+        Task::RecoverStack(recovery) => (
+            Box::pin(crate::recovery::recover_stack(context, &recovery)).await,
+            format!("recovering stack {}", recovery.stack),
+        ),
         Task::Protect { unit, duty } => (
             protection::run(context, &unit, &duty).await,
             format!("protecting the data of {unit}"),

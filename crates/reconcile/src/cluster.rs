@@ -7,14 +7,15 @@ mod state;
 
 use incus::Request;
 use std::any::Any;
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
 use domain_fleet::store::entry::ResumeInfo;
-use domain_spec::app::{Volume, VolumeClass, pool};
+use domain_spec::app::{AppSpec, Volume, VolumeClass, pool};
 use domain_spec::image::login::Logins;
+use domain_spec::stack::StackSpec;
 use domain_workloads::preflight::SHARED_DRIVERS;
+use domain_workloads::render::RootPool;
 use incus::server::{self, Server};
 use incus::{Client, Fingerprint, storage};
 use tokio::sync::{Mutex, Semaphore};
@@ -130,14 +131,30 @@ impl Cluster {
         volume.pool.as_deref().or(default)
     }
 
-    /// Returns the pool for root disks. An app with replicated volumes uses their pool, so that its root disk doesn't
-    /// tie it to one member.
-    pub(crate) fn root_pool<'a>(&'a self, volumes: &'a BTreeMap<String, Volume>) -> &'a str {
-        // An app's volumes are either all replicated or all local.
-        let mut replicated = volumes.values();
-        let replicated = replicated.find(|volume| volume.class == VolumeClass::Replicated);
-        let pool = replicated.and_then(|volume| self.pool_of(volume));
-        pool.unwrap_or(self.storage_pool())
+    /// Returns the pool for root disks. An app that mounts replicated volumes uses their pool, so that its root disk
+    /// doesn't tie it to one member.
+    pub(crate) fn root_pool<'a>(
+        &'a self,
+        spec: &'a AppSpec,
+        stack: Option<&'a StackSpec>,
+    ) -> RootPool<'a> {
+        // The volumes of an app are either all replicated or all local, and so are those of a stack.
+        let own = spec
+            .volumes
+            .values()
+            .map(|one| (one.class, self.pool_of(one)));
+        let mounts = spec
+            .stack_volumes
+            .values()
+            .filter(|_| !spec.keeps_root_disk());
+        let of_stack = mounts.filter_map(|mount| stack?.volumes.get(&mount.volume));
+        match own
+            .chain(of_stack.map(|one| (one.class, one.pool.as_deref())))
+            .next()
+        {
+            Some((VolumeClass::Replicated, Some(pool))) => RootPool::Shared(pool),
+            _ => RootPool::Default(self.storage_pool()),
+        }
     }
 
     pub fn new(client: Client, settings: Settings) -> Self {
@@ -263,6 +280,9 @@ pub(crate) fn on<T>(request: Request<T>, member: &str) -> Request<T> {
 
 #[cfg(test)]
 mod tests {
+    use domain_spec::app::{AppType, Replicas};
+    use domain_spec::image::{Image, ImageReference};
+
     use super::*;
 
     /// All member changes share one read cache. Apps have a separate cache, because they may use a different server.
@@ -294,15 +314,27 @@ mod tests {
                 size: None,
                 owner: None,
             };
-            BTreeMap::from([("data".to_owned(), volume)])
+            [("data".to_owned(), volume)].into()
         };
+        let image = Image::local(ImageReference::Alias("db/v1".to_owned()));
+        let mut spec = AppSpec::new("db", AppType::GenericExclusive, Replicas::Count(1), image);
         for (volumes, expected) in [
-            (BTreeMap::new(), "local"),
-            (with(VolumeClass::Local, Some("other")), "local"),
-            (with(VolumeClass::Replicated, None), "ceph"),
-            (with(VolumeClass::Replicated, Some("other")), "other"),
+            (Default::default(), RootPool::Default("local")),
+            (
+                with(VolumeClass::Local, Some("other")),
+                RootPool::Default("local"),
+            ),
+            (
+                with(VolumeClass::Replicated, None),
+                RootPool::Shared("ceph"),
+            ),
+            (
+                with(VolumeClass::Replicated, Some("other")),
+                RootPool::Shared("other"),
+            ),
         ] {
-            assert_eq!(cluster.root_pool(&volumes), expected, "{volumes:?}");
+            spec.volumes = volumes;
+            assert_eq!(cluster.root_pool(&spec, None), expected, "{spec:?}");
         }
     }
 }

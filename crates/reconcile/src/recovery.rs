@@ -7,16 +7,20 @@ use std::io::ErrorKind;
 use domain_fleet::store::fence::FenceRecord;
 use domain_fleet::store::history::{Author, Event, EventKind, of_member};
 use domain_fleet::store::sanlock::LeaseRecord;
+use domain_fleet::unit::Unit;
+use domain_protection::recovery::StackRecovery;
 use domain_protection::recovery::lease::Suspect;
 use incus::error::TransportError;
+use incus::instance;
 use incus::service::{self, Via};
 
 use crate::clock;
 use crate::cluster::Cluster;
 use crate::context::Context;
+use crate::context::fence::Fence;
 use crate::error::Error;
 use crate::snapshot::{self, Snapshot};
-use crate::store::{history, note};
+use crate::store::{self, history, note};
 
 /// The timeout for a connection attempt that tests whether a machine is running.
 const PROBE_TIME: Duration = Duration::from_secs(3);
@@ -135,6 +139,33 @@ pub async fn fence_by_lease(cluster: &Cluster, suspect: &Suspect) -> Result<(), 
         Some("its lease on the shared disk is dead"),
     )
     .await
+}
+
+pub(crate) async fn recover_stack(
+    context: &Context,
+    recovery: &StackRecovery,
+) -> Result<(), Error> {
+    let (cluster, fence) = (&context.cluster, Fence::new(context));
+    let StackRecovery { stack, to, .. } = recovery;
+    fence.check_now().await?;
+    if let Some(entry) = &recovery.entry {
+        store::publish(cluster, stack, entry).await?;
+        let (unit, text) = (Unit::Stack(stack.clone()), format!("move to {to}"));
+        let event = context
+            .author()
+            .event(EventKind::Move, unit.to_string(), text);
+        history::add(cluster, event.because("its member is confirmed to be off")).await;
+    }
+    for workload in &recovery.workloads {
+        let request = instance::migrate(&cluster.project, workload, false).target(to);
+        let result = fence.finish(request).await;
+        context.count_recovery(result.is_ok());
+        result?;
+    }
+    for (app, entry) in &recovery.apps {
+        store::publish(cluster, app, entry).await?;
+    }
+    Ok(())
 }
 
 pub async fn store_leases(

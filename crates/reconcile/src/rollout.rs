@@ -232,7 +232,7 @@ impl<'a> Rollout<'a> {
 
     async fn render_context(&self, facts: &Facts) -> Result<RenderContext, Error> {
         let of_profiles = devices_of_profiles(self.spec, &facts.profiles);
-        let pool = self.cluster().root_pool(&self.spec.volumes);
+        let pool = self.cluster().root_pool(self.spec, self.stack.as_ref());
         let project = facts
             .project_config
             .as_ref()

@@ -6,6 +6,7 @@
 
 pub mod lease;
 mod outlook;
+mod stack;
 
 use std::collections::BTreeSet;
 
@@ -19,6 +20,7 @@ use domain_workloads::rollout::relocation::ties;
 use crate::{autostart, failover, report};
 
 pub use outlook::{Fate, Outlook};
+pub use stack::StackRecovery;
 
 /// Returns the record that fences a member in its current outage.
 pub fn fence<'a>(view: &FleetView<'a>, member: &str) -> Option<&'a FenceRecord> {

@@ -38,7 +38,7 @@ pub use agent::AgentScope;
 pub use alloy::Api;
 pub use cards::{Cards, PrivateCard};
 pub use files::{File, Files, parents, undeclared_files};
-pub use root::root_disk;
+pub use root::{RootPool, root_disk};
 pub use shares::hooks::{ShareMount, share_hooks};
 pub use target::Target;
 

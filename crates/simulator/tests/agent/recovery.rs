@@ -1,5 +1,7 @@
 //! Tests of the recovery on shared storage, and of what `status` and `what-if` say about a failure.
 
+mod stacks;
+
 use domain_protection::recovery::Outlook;
 use domain_spec::app::{AppSpec, Placement, VolumeClass};
 use reconcile::recovery::{self, FenceError};

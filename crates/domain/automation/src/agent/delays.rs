@@ -39,6 +39,7 @@ impl Task {
                 duty: Duty::FailOver | Duty::RestoreTest | Duty::Sweep(_),
                 ..
             }
+            | Self::RecoverStack(_)
             | Self::LookUp(_)
             | Self::Run(_) => (Some(SHORT_PAUSE), backoff),
             // Copies, backups and updates keep their retry delays in their own records.

@@ -9,6 +9,7 @@ use domain_fleet::view::FleetView;
 use domain_protection::duty::{self, Duty};
 use domain_protection::failover;
 use domain_protection::network_lease::fence;
+use domain_protection::recovery::StackRecovery;
 use domain_workloads::rollout::policy::Limits;
 
 use super::Agent;
@@ -65,6 +66,21 @@ impl Agent {
             )
         };
         units.into_iter().map(order).collect()
+    }
+
+    pub(super) fn recovery_order(
+        &mut self,
+        view: &FleetView<'_>,
+        stack: &str,
+        limits: &Limits,
+    ) -> Option<(TaskKey, Order)> {
+        let recovery = StackRecovery::due(view, stack, &limits.closed)?;
+        let (key, version) = (
+            TaskKey::Recovery(stack.to_owned()),
+            Version(recovery.to.clone()),
+        );
+        let order = self.order(&key, version, Some(Task::RecoverStack(Box::new(recovery))));
+        Some((key, order))
     }
 
     /// Whether the unit needs a failover: a person has confirmed its member's outage, or its network lease may have

@@ -65,7 +65,9 @@ impl Agent {
     ) -> BTreeMap<TaskKey, Order> {
         self.schedule.retain(|key| match key {
             TaskKey::App(app) => view.fleet.apps.contains_key(app),
-            TaskKey::Hosts(stack) => view.fleet.stacks.contains_key(stack),
+            TaskKey::Hosts(stack) | TaskKey::Recovery(stack) => {
+                view.fleet.stacks.contains_key(stack)
+            }
             TaskKey::Names(network) | TaskKey::Network(network) => {
                 view.fleet.networks.contains_key(network)
             }
@@ -98,6 +100,7 @@ impl Agent {
         for stack in view.fleet.stacks.keys() {
             let order = self.hosts_order(view, stack);
             orders.extend(order.map(|order| (TaskKey::Hosts(stack.clone()), order)));
+            orders.extend(self.recovery_order(view, stack, of_members));
         }
         orders.extend(self.task_orders(view, of_members));
         orders.extend(self.move_orders(view, of_members));
@@ -214,7 +217,7 @@ impl Agent {
             None => self.resume(view, app, record, observation, &limits),
         };
         let is_degraded = |scope| {
-            Assessment::of(scope, record, observation, &limits, view.now)
+            Assessment::of(scope, record, observation, &limits, view)
                 .is_some_and(|one| one.is_degraded)
         };
         let downtime = match &task {
@@ -323,7 +326,7 @@ impl Agent {
         observation: &Observation,
         limits: &Limits,
     ) -> Option<Task> {
-        let judge = |scope| Assessment::of(scope, record, observation, limits, view.now);
+        let judge = |scope| Assessment::of(scope, record, observation, limits, view);
         let is_due = retry_at(view.fleet, record)
             .is_some_and(|at| self.timers.has_elapsed(at.since(view.now)));
         let scope = match record.progress() {
@@ -381,11 +384,20 @@ impl Assessment {
         record: &AppRecord,
         observation: &Observation,
         limits: &Limits,
-        now: Moment,
+        view: &FleetView<'_>,
     ) -> Option<Self> {
         let (spec, rollout_record) = scope.of(record)?;
-        let inputs = Inputs::new(spec, observation, &rollout_record, now)
-            .with_policy(Policy::Agent { scope, limits });
+        // A lost workload is replaced only once its stack has another member.
+        let stack = (spec.stack.as_ref().filter(|_| !limits.fenced.is_empty()))
+            .and_then(|name| view.fleet.stack(name)?.spec.as_ref());
+        let placed = stack.map(|stack| spec.placed_in(stack));
+        let inputs = Inputs::new(
+            placed.as_ref().unwrap_or(spec),
+            observation,
+            &rollout_record,
+            view.now,
+        )
+        .with_policy(Policy::Agent { scope, limits });
         // Ignore network forwards here: an outdated forward must not make the app count as degraded.
         let phase = phase::of_workloads(&inputs);
         Some(Self {

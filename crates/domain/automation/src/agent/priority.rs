@@ -212,6 +212,7 @@ fn class(view: &FleetView<'_>, task: &Task, downtime: Downtime) -> Class {
         Task::Resume { .. } if downtime != Downtime::None => Class::Urgent,
         Task::Note { .. }
         | Task::Move { .. }
+        | Task::RecoverStack(_)
         | Task::Protect {
             duty: Duty::FailOver | Duty::Thaw(_),
             ..

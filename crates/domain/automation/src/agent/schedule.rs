@@ -17,6 +17,8 @@ pub enum TaskKey {
     App(String),
     /// The hosts files of a stack.
     Hosts(String),
+    /// The restart of a stack on shared storage.
+    Recovery(String),
     /// The hosts files on a private network.
     Names(String),
     /// The tunnels of a private network.

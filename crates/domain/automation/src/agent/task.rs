@@ -45,6 +45,8 @@ pub enum Task {
     Move {
         unit: Unit,
     },
+    /// Takes a stack on shared storage off a fenced member.
+    RecoverStack(Box<domain_protection::recovery::StackRecovery>),
     /// Runs a data protection task for an app or a stack, such as a copy, a backup or a failover.
     Protect {
         unit: Unit,

@@ -90,6 +90,7 @@ fn slot(instance: &ListedInstance, generation: u64) -> Slot {
         trial: None,
         pending_delete: false,
         uuid: None,
+        root_pool: None,
         stop: None,
         unknown: Default::default(),
     };

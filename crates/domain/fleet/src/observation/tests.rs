@@ -30,6 +30,7 @@ fn record_with(name: &str) -> RolloutRecord {
         trial: None,
         pending_delete: false,
         uuid: None,
+        root_pool: None,
         stop: None,
         unknown: Default::default(),
     };

@@ -149,6 +149,9 @@ pub struct WorkloadRecord {
     /// The instance's `volatile.uuid`. It tells the workload from a copy, which has the same `user.*` keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub uuid: Option<String>,
+    /// The pool of the instance's own root disk. Incus lists no devices while the member is offline.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub root_pool: Option<String>,
     /// The cause and time of the last stop.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stop: Option<Stop>,
@@ -254,6 +257,7 @@ impl RolloutRecord {
             trial: None,
             pending_delete: false,
             uuid,
+            root_pool: None,
             stop,
             unknown,
         })

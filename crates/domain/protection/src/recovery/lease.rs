@@ -53,7 +53,14 @@ pub fn shared_pools(fleet: &Fleet) -> BTreeSet<String> {
             replicated
                 .filter_map(move |volume| volume.pool.clone().or_else(|| info?.shared_pool.clone()))
         });
-    pools.collect()
+    let stacks = fleet
+        .stacks
+        .keys()
+        .filter_map(|name| fleet.stack(name)?.spec.as_ref());
+    let of_stacks = (stacks.flat_map(|stack| stack.volumes.values()))
+        .filter(|volume| volume.class == VolumeClass::Replicated)
+        .filter_map(|volume| volume.pool.clone());
+    pools.chain(of_stacks).collect()
 }
 
 #[cfg(test)]

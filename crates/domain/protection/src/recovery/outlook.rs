@@ -1,6 +1,7 @@
 //! Predicts what the failure of one member means for each workload and for the cluster's database.
 
 use core::fmt;
+use std::collections::BTreeSet;
 
 use domain_fleet::member::quorum::{Voter, has_quorum};
 use domain_fleet::observation::{MemberStatus, Status, Workload};
@@ -189,12 +190,15 @@ fn fate(view: &FleetView<'_>, inputs: &Inputs<'_>, workload: &Workload) -> Fate 
     } else if is_stateless {
         let chosen = placement::choose(inputs, &workload.place).ok().flatten();
         chosen.ok_or_else(|| "its `placement` allows no other member that is online".to_owned())
+    } else if let Some(stack) = &spec.stack {
+        super::stack::destination(view, stack, home, &BTreeSet::new())
     } else {
-        domain_workloads::rollout::placement::recovery_destination(inputs, workload)
+        placement::recovery_destination(inputs, workload)
     };
-    let (kind, target) = match copy {
-        Some(_) => (Kind::Failover, Target::Unit(&unit)),
-        None => (Kind::Repair, Target::App(&spec.name)),
+    let (kind, target) = if copy.is_some() || spec.stack.is_some() {
+        (Kind::Failover, Target::Unit(&unit))
+    } else {
+        (Kind::Repair, Target::App(&spec.name))
     };
     let blocker = operation::blocker(view.fleet, kind, &[target], view.now);
     // Report the data loss of a later failover now. A `fence-confirm` given now still counts once the obstacle is gone.

@@ -24,7 +24,7 @@ use domain_spec::bridge_name;
 use domain_spec::hook::Mark;
 use domain_spec::service::stable_hash;
 use domain_workloads::render::root::is_root;
-use domain_workloads::render::{RenderContext, Rendered, Target, render, root_disk};
+use domain_workloads::render::{RenderContext, Rendered, RootPool, Target, render, root_disk};
 use domain_workloads::rollout::step::AttachedVolume;
 use domain_workloads::stack::apps::StackApp;
 use domain_workloads::stack::hosts::{self, Names};
@@ -189,7 +189,7 @@ impl Sandbox<'_> {
                 .and_then(|record| record.secrets_of(&live))
                 .cloned()
                 .unwrap_or_default(),
-            root_disk: root_disk(&spec, &BTreeMap::new(), pool),
+            root_disk: root_disk(&spec, &BTreeMap::new(), RootPool::Default(pool)),
             stack: site.stack(&self.plan.unit).cloned(),
             target,
             ..RenderContext::default()

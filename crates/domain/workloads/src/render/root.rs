@@ -3,18 +3,26 @@
 use std::collections::BTreeMap;
 
 use domain_fleet::volume_config;
+use domain_spec::app::AppSpec;
 use domain_spec::app::device::Devices;
-use domain_spec::app::{AppSpec, VolumeClass};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RootPool<'a> {
+    /// The provider's `storage_pool`. The root disk of a profile takes precedence.
+    Default(&'a str),
+    /// The pool of the app's replicated volumes.
+    Shared(&'a str),
+}
 
 /// Returns the root disk to add in `pool`, if the workload declares none.
 ///
-/// Returns `None` if a profile has a root disk, unless the app has replicated volumes. Such an app gets a copy of the
+/// Returns `None` if a profile has a root disk, unless the app mounts replicated volumes. Such an app gets a copy of the
 /// profile's disk device in `pool`, because a local root disk would tie the workload to one member.
 /// A kept root disk always gets a device of its own, with the declared size.
 pub fn root_disk(
     spec: &AppSpec,
     of_profiles: &Devices,
-    pool: &str,
+    pool: RootPool<'_>,
 ) -> Option<(String, BTreeMap<String, String>)> {
     let added = added_root(spec, of_profiles, pool);
     let Some(kept) = spec.root_disk else {
@@ -34,14 +42,14 @@ pub fn root_disk(
 fn added_root(
     spec: &AppSpec,
     of_profiles: &Devices,
-    pool: &str,
+    pool: RootPool<'_>,
 ) -> Option<(String, BTreeMap<String, String>)> {
     if spec.workload.devices.values().any(is_root) {
         return None;
     }
-    let mut volumes = spec.volumes.values();
-    let is_replicated = volumes.any(|volume| volume.class == VolumeClass::Replicated);
-    let pool = ("pool".to_owned(), pool.to_owned());
+    let (RootPool::Default(name) | RootPool::Shared(name)) = pool;
+    let is_replicated = matches!(pool, RootPool::Shared(_));
+    let pool = ("pool".to_owned(), name.to_owned());
     match of_profiles.iter().find(|(_, device)| is_root(device)) {
         Some((name, device)) if is_replicated => {
             let mut device = device.clone();
@@ -66,7 +74,7 @@ pub fn is_root(device: &BTreeMap<String, String>) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use domain_spec::app::{AppType, Replicas, Volume};
+    use domain_spec::app::{AppType, Replicas};
     use domain_spec::image::{Image, ImageReference};
 
     use super::*;
@@ -91,26 +99,22 @@ mod tests {
             root_disk(spec, of_profiles, pool)
                 .map(|(name, device)| format!("{name} {} {:?}", device["pool"], device.get("size")))
         };
-        let none = Devices::new();
-        assert_eq!(told(&spec, &of_profiles, "local"), None);
+        let (none, local, ceph) = (
+            Devices::new(),
+            RootPool::Default("local"),
+            RootPool::Shared("ceph"),
+        );
+        assert_eq!(told(&spec, &of_profiles, local), None);
         assert_eq!(
-            told(&spec, &none, "local").as_deref(),
+            told(&spec, &none, local).as_deref(),
             Some("root local None")
         );
-        let volume = Volume {
-            class: VolumeClass::Replicated,
-            pool: None,
-            path: "/data".to_owned(),
-            size: None,
-            owner: None,
-        };
-        spec.volumes = BTreeMap::from([("data".to_owned(), volume)]);
         assert_eq!(
-            told(&spec, &of_profiles, "ceph").as_deref(),
+            told(&spec, &of_profiles, ceph).as_deref(),
             Some("disk0 ceph Some(\"9GiB\")")
         );
         // A root disk that the user has declared stays as it is.
         spec.workload.devices = BTreeMap::from([("root".to_owned(), own)]);
-        assert_eq!(told(&spec, &of_profiles, "ceph"), None);
+        assert_eq!(told(&spec, &of_profiles, ceph), None);
     }
 }

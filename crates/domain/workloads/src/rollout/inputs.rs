@@ -109,6 +109,12 @@ impl<'a> Inputs<'a> {
         (workload.status == Status::Lost || is_silent) && self.policy.may_replace(workload)
     }
 
+    /// Whether the app has a stack, which has not left the member of `workload`.
+    pub(super) fn is_with_its_stack(&self, workload: &Workload) -> bool {
+        let member = self.spec.member();
+        self.spec.stack.is_some() && (member.is_none() || member == workload.member.as_deref())
+    }
+
     /// Whether a workload is stopped, and this process has not tried to start it. Such a workload has not necessarily
     /// crashed: Incus may still be starting it for an earlier, interrupted process.
     pub(super) fn was_found_stopped(&self, workload: &Workload) -> bool {

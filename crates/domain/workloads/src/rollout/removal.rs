@@ -229,6 +229,7 @@ mod tests {
             trial: None,
             pending_delete: false,
             uuid: None,
+            root_pool: None,
             stop: None,
             unknown: Default::default(),
         };

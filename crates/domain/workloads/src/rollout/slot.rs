@@ -245,7 +245,7 @@ impl<'a> Inputs<'a> {
     }
 
     /// Classifies a place without a reachable workload. A workload on an Offline member is replaced, unless the app is
-    /// exclusive (the workload may still be running) or in a stack (the app is bound to that member).
+    /// exclusive (the workload may still be running) or its stack is still on that member.
     fn classify_empty(
         &self,
         place: &Place,
@@ -255,7 +255,7 @@ impl<'a> Inputs<'a> {
         let failure = self.rollout_record.failed_at(place);
         match (unknown, lost, failure) {
             (Some(unknown), _, _) => Slot::Unknown(unknown),
-            (None, Some(lost), _) if self.is_exclusive() || self.spec.stack.is_some() => {
+            (None, Some(lost), _) if self.is_exclusive() || self.is_with_its_stack(lost) => {
                 Slot::Unreachable(lost)
             }
             (None, _, Some(failure)) => Slot::Failed {

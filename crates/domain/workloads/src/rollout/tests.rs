@@ -234,6 +234,7 @@ impl Fixture {
             }),
             pending_delete: false,
             uuid: None,
+            root_pool: None,
             stop: None,
             unknown: Default::default(),
         };

@@ -97,12 +97,16 @@ impl RolloutRecord {
         }
     }
 
-    /// Records each workload's `volatile.uuid` after Incus has generated it. The provider can't choose the uuid itself,
+    /// Records each workload's root pool, and its `volatile.uuid` after Incus has generated it. The provider can't choose the uuid itself,
     /// because Incus refuses to create an instance with that key in a project that has limits.
     pub fn record_uuids(&mut self, observation: &Observation) {
         let made = self.slots.values_mut().flat_map(|slot| &mut slot.workloads);
         for made in made.filter(|made| made.uuid.is_none()) {
             made.uuid = observation.uuids.get(&made.name).cloned();
+            let devices = observation.devices.get(&made.name).into_iter();
+            let mut disks = devices.flat_map(|devices| devices.values());
+            let root = disks.find(|disk| disk.get("path").is_some_and(|path| path == "/"));
+            made.root_pool = root.and_then(|root| root.get("pool").cloned());
         }
     }
 

@@ -70,6 +70,7 @@ impl Pass<'_> {
             trial: None,
             pending_delete: false,
             uuid: None,
+            root_pool: None,
             stop: None,
             unknown: Default::default(),
         });

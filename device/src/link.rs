@@ -62,7 +62,7 @@ pub(crate) fn wall_clock() -> Moment {
 async fn load_checkpoint(config: &Config, desired: &watch::Sender<Desired>) {
     let (podman, mut failures) = (Podman::new(config), Failures::new(config));
     let checkpoint = loop {
-        match podman.checkpoint().await {
+        match podman.load().await {
             Ok(checkpoint) => break checkpoint,
             Err(error) => sleep(failures.record(error)).await,
         }

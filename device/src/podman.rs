@@ -1,10 +1,10 @@
 //! The few calls of Podman's API that the agent needs. Each error names what has failed.
 
 mod archive;
-mod checkpoint;
 mod create;
 mod http;
 mod list;
+mod record;
 mod storage;
 mod volume;
 
@@ -49,15 +49,15 @@ impl Podman {
         }
     }
 
-    /// Pulls an image unless Podman has it.
-    pub(crate) async fn pull(&self, image: &ImageName) -> Result<(), String> {
+    /// Pulls an image unless Podman has it. Returns whether it has pulled.
+    pub(crate) async fn pull(&self, image: &ImageName) -> Result<bool, String> {
         let (name, what) = (escape(&image.name), format!("pull {}", image.name));
         if self
             .exists(&format!("images/{name}"))
             .await
             .map_err(failed(&what))?
         {
-            return Ok(());
+            return Ok(false);
         }
         let verify = if image.is_plain_http {
             "&tlsVerify=false"
@@ -73,8 +73,22 @@ impl Podman {
             .map_while(Result::ok);
         match reports.find_map(|report| Some(report["error"].as_str()?.to_owned())) {
             Some(error) => Err(format!("Podman can't {what}: {error}")),
-            None => Ok(()),
+            None => Ok(true),
         }
+    }
+
+    /// Removes the name of an image, unless a user has given that name to another image. Podman deletes an image with its
+    /// last name, and refuses that while a container uses it.
+    pub(crate) async fn remove_image(&self, name: &str, id: &str) -> Result<(), String> {
+        let path = format!("images/{}", escape(name));
+        let result = match self.json::<Json>(Call::get(format!("{path}/json"))).await {
+            Ok(image) if image["Id"] == id => {
+                self.send_unless_gone(Call::new(Method::DELETE, path)).await
+            }
+            Ok(_) | Err(Error::NotFound(_)) => Ok(()),
+            Err(error) => Err(error),
+        };
+        result.map_err(failed(&format!("delete the image {name}")))
     }
 
     pub(crate) async fn image(&self, image: &ImageName) -> Result<ImageInfo, String> {

@@ -16,12 +16,16 @@ use crate::podman::Podman;
 /// The volumes of each container that the steps create.
 pub(crate) type Prepared<'a> = BTreeMap<&'a str, Vec<Volume>>;
 
+/// The ID of each image that was pulled, by its name.
+pub(crate) type Pulled = BTreeMap<String, String>;
+
 pub(crate) async fn run<'a>(
     podman: &Podman,
     app: &str,
     spec: &AppSpec,
     steps: &[Step<'a>],
     observed: &[Observed],
+    pulled: &mut Pulled,
 ) -> Result<Prepared<'a>, String> {
     let ports = pass::new_ports(app, spec, observed);
     let mut problems = Vec::from_iter(ports.iter().filter_map(|port| bind(port).err()));
@@ -37,7 +41,7 @@ pub(crate) async fn run<'a>(
                     .map(|error| format!("the mount {}: {error}", mount.source)),
             );
         }
-        let image = pull(podman, &container.image, observed)
+        let image = pull(podman, &container.image, observed, pulled)
             .await
             .map_err(|error| problems.push(error));
         let volumes = volumes::of_container(app, spec, name, &image.unwrap_or_default());
@@ -68,9 +72,11 @@ async fn pull(
     podman: &Podman,
     name: &ImageName,
     observed: &[Observed],
+    pulled: &mut Pulled,
 ) -> Result<ImageInfo, String> {
-    podman.pull(name).await?;
+    let has_pulled = podman.pull(name).await?;
     let image = podman.image(name).await?;
+    pulled.extend(has_pulled.then(|| (name.name.clone(), image.id.clone())));
     let emulators = fs::read_dir("/proc/sys/fs/binfmt_misc")
         .into_iter()
         .flatten()

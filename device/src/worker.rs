@@ -1,5 +1,6 @@
 //! The only part of the agent that changes Podman. It runs one pass after the other, and never interrupts a call.
 
+mod history;
 mod tend;
 
 use core::time::Duration;
@@ -7,6 +8,7 @@ use std::env::consts::ARCH;
 
 use domain_devices::config::Config;
 use domain_devices::desired::Desired;
+use domain_devices::history::History;
 use domain_devices::pass::{self, Observed, Step};
 use domain_devices::progress::{Progress, TRIAL_INTERVAL};
 use domain_devices::status::{Phase, Status};
@@ -18,7 +20,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::download::Downloader;
 use crate::network::NetworkWatch;
 use crate::podman::Podman;
-use crate::preflight::{self, Prepared};
+use crate::preflight::{self, Prepared, Pulled};
 use crate::{VERSION, files};
 
 /// How long the first pass waits for a document. Without one, it starts the containers that Podman has.
@@ -31,7 +33,11 @@ pub(crate) struct Worker {
     latest: watch::Receiver<Desired>,
     is_stopping: watch::Receiver<bool>,
     /// The input of the current pass.
+    declared: Desired,
+    /// The same, with the last healthy version of each app that was rolled back.
     desired: Desired,
+    /// `None` until Podman has answered.
+    history: Option<History>,
     observed: Vec<Observed>,
     progress: Progress,
     downloader: Downloader,
@@ -50,7 +56,9 @@ impl Worker {
             idle: config.resync_interval / 2,
             latest,
             is_stopping,
+            declared: Desired::default(),
             desired: Desired::default(),
+            history: None,
             observed: Vec::new(),
             progress: Progress::default(),
             downloader: Downloader::default(),
@@ -63,8 +71,9 @@ impl Worker {
         let _ = timeout(FIRST_READ, self.latest.changed()).await;
         while !*self.is_stopping.borrow() {
             let desired = self.latest.borrow_and_update().clone();
-            self.progress.advance(&self.desired, &desired);
-            self.desired = desired;
+            self.progress.advance(&self.declared, &desired);
+            self.desired.clone_from(&desired);
+            self.declared = desired;
             let (status, pause) = self.pass().await;
             // A result that a newer document has overtaken is not published.
             if !self.is_overtaken() {
@@ -101,13 +110,19 @@ impl Worker {
             return (status, TRIAL_INTERVAL);
         }
         status.apps = self.progress.reports(&self.desired, &self.observed);
+        let is_rolling_back = self.update_history(&mut status).await;
         status.undeclared_volumes = volumes::undeclared(&self.desired, &self.observed);
         match self.podman.dangling_volumes().await {
             Ok(dangling) => status.unused_volumes = unused::find(&dangling, &status.apps),
             Err(error) => status.problems.push(error),
         }
         let now = self.now();
-        let mut pause = self.progress.pause(self.idle, now);
+        let idle = if is_rolling_back {
+            Duration::ZERO
+        } else {
+            self.idle
+        };
+        let mut pause = self.progress.pause(idle, now);
         if let Some(upgrade) = self
             .desired
             .upgrade
@@ -127,12 +142,17 @@ impl Worker {
     /// Fails only if Podman doesn't list its containers.
     async fn reconcile(&mut self) -> Result<(), String> {
         self.observed = self.podman.list().await?;
+        let history = match &self.history {
+            Some(history) => history,
+            None => self.history.insert(self.podman.load().await?),
+        };
+        self.desired = history.in_effect(&self.declared);
         if self.network.refresh(&self.podman, &self.observed).await {
             self.observed = self.podman.list().await?;
         }
         let mut saved = Ok(());
         if self.desired.revision.is_some() {
-            saved = self.podman.save_checkpoint(&self.desired.checkpoint).await;
+            saved = self.podman.save(&self.desired.checkpoint).await;
             // Only the updater needs the file.
             let _ = std::fs::File::create(files::READY);
         }
@@ -145,7 +165,9 @@ impl Worker {
                 return Ok(());
             }
             if self.progress.is_due(&app, self.now()) {
-                let result = self.converge(&app, saved.clone()).await;
+                let mut pulled = Pulled::new();
+                let result = self.converge(&app, saved.clone(), &mut pulled).await;
+                self.history.get_or_insert_default().pulled.extend(pulled);
                 let has_changed = result != Ok(false);
                 self.record(&app, result.map(drop));
                 if has_changed {
@@ -161,7 +183,12 @@ impl Worker {
     }
 
     /// Returns whether the app has needed a step. A new version starts only if the checkpoint is `saved`.
-    async fn converge(&self, app: &str, saved: Result<(), String>) -> Result<bool, String> {
+    async fn converge(
+        &self,
+        app: &str,
+        saved: Result<(), String>,
+        pulled: &mut Pulled,
+    ) -> Result<bool, String> {
         if self.desired.must_remove(app) {
             self.execute(app, &pass::removal(app, &self.observed), &Prepared::new())
                 .await?;
@@ -171,10 +198,11 @@ impl Worker {
         let Some(spec) = self.desired.spec(app) else {
             return Ok(false);
         };
-        let steps = pass::converge(app, spec, &self.desired, &self.observed)?;
+        let steps = pass::converge(app, spec, &self.declared, &self.observed)?;
         if !steps.is_empty() {
             saved?;
-            let prepared = preflight::run(&self.podman, app, spec, &steps, &self.observed).await?;
+            let prepared =
+                preflight::run(&self.podman, app, spec, &steps, &self.observed, pulled).await?;
             self.execute(app, &steps, &prepared).await?;
         }
         Ok(!steps.is_empty())
@@ -188,7 +216,7 @@ impl Worker {
     ) -> Result<(), String> {
         for step in steps {
             let is_stopping = *self.is_stopping.borrow();
-            if step.is_cancelled(app, &self.desired, &self.latest.borrow(), is_stopping) {
+            if step.is_cancelled(app, &self.declared, &self.latest.borrow(), is_stopping) {
                 break;
             }
             match *step {

@@ -128,6 +128,12 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         replacement::a_partial_failure_keeps_the_changed_containers,
     ),
     edge_case(
+        "a_failed_version_is_rolled_back_and_old_images_are_deleted",
+        "The old version returns, and stays through a reboot. The device deletes the images that it has pulled once a new \
+         version is healthy, and no image of a user.",
+        replacement::a_failed_version_is_rolled_back_and_old_images_are_deleted,
+    ),
+    edge_case(
         "a_newer_revision_during_a_pass_wins",
         "The call that is running ends, its revision gets no container and no status, and the newest one starts.",
         replacement::a_newer_revision_during_a_pass_wins,

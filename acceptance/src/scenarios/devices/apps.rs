@@ -6,7 +6,7 @@ use super::fleet::{Fleet, QUICK_RESYNC, image};
 use crate::scenario::Context;
 
 /// Lists the volumes of apps.
-pub(super) const VOLUMES: &str = "podman volume ls --quiet | sed /^homelab-checkpoint_/d | sort";
+pub(super) const VOLUMES: &str = "podman volume ls --quiet | sed /^homelab-/d | sort";
 
 /// Declares an app on `pi` with one container, which also has the attributes `more`.
 pub(super) fn app(name: &str, port: u16, tag: &str, more: &str) -> String {

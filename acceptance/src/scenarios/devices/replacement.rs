@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use serde_json::json;
 
-use super::fleet::{Fleet, NO_RESYNC, QUICK_RESYNC, container, entry, web};
+use super::fleet::{Fleet, NO_RESYNC, QUICK_RESYNC, container, entry, image, web};
 use crate::scenario::Context;
 
 const NEW: [&str; 4] = ["pull", "create", "start", "inspect"];
@@ -129,6 +129,44 @@ pub(super) fn a_partial_failure_keeps_the_changed_containers(context: &Context) 
         "a dropped container stays"
     );
     Ok(())
+}
+
+pub(super) fn a_failed_version_is_rolled_back_and_old_images_are_deleted(
+    context: &Context,
+) -> Result<()> {
+    const RETURNED: &str = "has returned to the last healthy version";
+    let mut fleet = Fleet::with_web(context, "dev-rollback", QUICK_RESYNC)?;
+    let expect_images = |fleet: &Fleet, tags: &str| {
+        let list = "podman images --format '{{.Tag}}' | sort | xargs";
+        let has_them = |_: &_| fleet.device.shell(list).is_ok_and(|found| found == tags);
+        fleet.wait_for(&format!("the images are {tags}"), has_them)
+    };
+    (fleet.device).shell(&format!(
+        "podman pull --quiet --tls-verify=false {}",
+        image("v3").replace("http://", "")
+    ))?;
+    let mut unhealthy = web(2, "v2");
+    unhealthy["web"]["spec"]["containers"]["web"]["process"] =
+        json!({ "entrypoint": ["busybox", "false"] });
+    fleet.publish(unhealthy, &[])?;
+    fleet.wait_for_error("web", &[RETURNED, "has exited with code 1"])?;
+    fleet.expect_answer(8080, "/version", "v1")?;
+    expect_images(&fleet, "v1 v2 v3")?;
+
+    fleet.recorder.take();
+    fleet.reboot()?;
+    fleet.expect_answer(8080, "/version", "v1")?;
+    fleet.let_snapshots_pass()?;
+    fleet.wait_for_error("web", &[RETURNED])?;
+    fleet.expect_calls(&["start"])?;
+
+    fleet.publish(web(3, "v3"), &[])?;
+    fleet.expect_serving(3, "v3")?;
+    expect_images(&fleet, "v3")?;
+    fleet.publish(web(4, "v1"), &[])?;
+    fleet.expect_serving(4, "v1")?;
+    fleet.let_snapshots_pass()?;
+    expect_images(&fleet, "v1 v3").map(drop)
 }
 
 pub(super) fn a_newer_revision_during_a_pass_wins(context: &Context) -> Result<()> {

@@ -1,7 +1,7 @@
 //! Devices: machines outside the cluster that read their apps from NATS, and run them with Podman.
 //!
 //! The operator's side has `declared`, `inventory`, `ownership`, `stale`, `renames`, `wait` and `report`. The device's side has
-//! `checkpoint`, `desired`, `election`, `network`, `volumes`, `pass` and `progress`. The other modules hold the documents
+//! `checkpoint`, `desired`, `election`, `history`, `network`, `volumes`, `pass` and `progress`. The other modules hold the documents
 //! and messages between them.
 
 pub mod checkpoint;
@@ -11,6 +11,7 @@ pub mod desired;
 pub mod document;
 pub mod election;
 pub mod exec;
+pub mod history;
 pub mod image;
 pub mod inventory;
 pub mod network;

@@ -2,6 +2,7 @@
 
 mod device;
 mod health;
+mod history;
 mod operator;
 mod values;
 mod volumes;

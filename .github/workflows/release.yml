@@ -34,14 +34,23 @@ jobs:
       - name: Install the cross compilers
         run: |
           apt-get update
-          apt-get install -y --no-install-recommends gcc-aarch64-linux-gnu libc6-dev-arm64-cross python3-venv zip
+          apt-get install -y --no-install-recommends gcc-aarch64-linux-gnu libc6-dev-arm64-cross mmdebstrap python3-venv zip
           rustup toolchain install
           rustup target add aarch64-unknown-linux-gnu aarch64-apple-darwin x86_64-apple-darwin x86_64-pc-windows-gnu
           rustup target add aarch64-unknown-linux-musl x86_64-unknown-linux-musl
           python3 -m venv /opt/zig
           /opt/zig/bin/pip install cargo-zigbuild==0.25.1 ziglang==0.17.1
           echo /opt/zig/bin >>"$GITHUB_PATH"
-      - run: make release VERSION="${GITHUB_REF_NAME#v}" TARGETS="linux_amd64 linux_arm64 darwin_amd64 darwin_arm64 windows_amd64"
+      - name: Download OpenTofu for the image of the sync
+        run: |
+          version=1.11.5
+          mkdir /opt/tofu && cd /opt/tofu
+          for file in SHA256SUMS linux_amd64.zip linux_arm64.zip; do
+            curl -fsSLO "https://github.com/opentofu/opentofu/releases/download/v$version/tofu_${version}_$file"
+          done
+          sha256sum --check --ignore-missing "tofu_${version}_SHA256SUMS"
+          for platform in linux_amd64 linux_arm64; do unzip "tofu_${version}_$platform.zip" tofu -d "$platform"; done
+      - run: make release OPENTOFU=/opt/tofu VERSION="${GITHUB_REF_NAME#v}" TARGETS="linux_amd64 linux_arm64 darwin_amd64 darwin_arm64 windows_amd64"
       - uses: actions/upload-artifact@v4
         with:
           name: dist
@@ -91,6 +100,26 @@ jobs:
         env:
           GH_TOKEN: ${{ github.token }}
         run: gh release create "$GITHUB_REF_NAME" --verify-tag --title "$GITHUB_REF_NAME" --notes-file dist/notes.md dist/provider/*
+
+  image:
+    needs: provider
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      packages: write
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          name: dist
+          path: dist
+      - name: Push the image of the sync
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          printenv GH_TOKEN | podman login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
+          podman manifest create sync
+          for archive in dist/homelabctl/homelab-sync_*.oci.tar; do podman manifest add sync "oci-archive:$archive"; done
+          podman manifest push --all sync "docker://ghcr.io/$GITHUB_REPOSITORY_OWNER/homelab-sync:${GITHUB_REF_NAME#v}"
 
   modules:
     needs: provider

@@ -11,6 +11,7 @@ pub(crate) mod proxy;
 mod readme;
 pub(crate) mod site;
 mod stops;
+mod sync;
 mod trials;
 mod tutorial;
 
@@ -26,6 +27,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 240,
         tier: Tier::Scenarios,
         run: examples::run,
+    },
+    Scenario {
+        name: "the_cluster_follows_git_also_after_the_syncs_member_has_died",
+        proves: "The guide's app runs the release's image, and deploys a pushed commit. Its member dies during the next apply, \
+                 and a new workload finishes that. A commit that changes the sync's own app waits.",
+        group: "sync",
+        needs: &[Need::Registry, Need::OpenTofu, Need::Postgres],
+        seconds: 600,
+        tier: Tier::Soak,
+        run: sync::run,
     },
     Scenario {
         name: "only_a_new_image_waits_thirty_seconds",

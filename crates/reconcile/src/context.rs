@@ -84,12 +84,21 @@ impl Context {
 
 /// Returns the current user as `user@host`.
 pub fn person() -> String {
-    let first = |names: &[&str]| names.iter().find_map(|name| std::env::var(name).ok());
-    let user =
-        first(&["SUDO_USER", "USER", "USERNAME", "LOGNAME"]).unwrap_or_else(|| "user".to_owned());
-    let host = std::fs::read_to_string("/proc/sys/kernel/hostname").ok();
-    match host.or_else(|| first(&["COMPUTERNAME", "HOSTNAME"])) {
-        Some(host) => format!("{user}@{}", host.trim()),
+    let user = first_variable(&["SUDO_USER", "USER", "USERNAME", "LOGNAME"]);
+    let user = user.unwrap_or_else(|| "user".to_owned());
+    match host() {
+        Some(host) => format!("{user}@{host}"),
         None => user,
     }
+}
+
+/// Returns the host name of this computer.
+pub fn host() -> Option<String> {
+    let host = std::fs::read_to_string("/proc/sys/kernel/hostname").ok();
+    let host = host.or_else(|| first_variable(&["COMPUTERNAME", "HOSTNAME"]))?;
+    Some(host.trim().to_owned())
+}
+
+fn first_variable(names: &[&str]) -> Option<String> {
+    names.iter().find_map(|name| std::env::var(name).ok())
 }

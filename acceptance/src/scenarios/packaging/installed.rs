@@ -21,12 +21,22 @@ impl Installed {
         context: &Context,
         workspace: &Workspace,
     ) -> Result<Installed> {
+        Self::from_release_with(context, workspace, &[])
+    }
+
+    /// The same, with further variables for the script of `make release`.
+    pub(in crate::scenarios) fn from_release_with(
+        context: &Context,
+        workspace: &Workspace,
+        variables: &[(&str, &str)],
+    ) -> Result<Installed> {
         context.programs.agent()?;
         context.programs.homelabctl()?;
         let (version, platform) = (source_version()?, platform()?);
         let home = workspace.folder().join("home");
         let dist = home.join("dist");
         run(packaging("release", context)
+            .envs(variables.iter().copied())
             .env("TARGETS", &platform)
             .env("DIST", &dist))?;
 

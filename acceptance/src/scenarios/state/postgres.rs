@@ -1,4 +1,4 @@
-//! Runs the machine's PostgreSQL with TLS and a password, on the loopback interface of the lab's operator. The lab's
+//! Runs the machine's PostgreSQL with TLS and a password, in the network namespace of the lab's operator. The lab's
 //! teardown ends it, like every process in that namespace.
 
 use std::fs;
@@ -14,21 +14,21 @@ use crate::process::{run, run_with_input, tool};
 pub(super) const ADDRESS: &str = "127.0.0.1";
 
 /// The password of the user `tofu`.
-pub(super) const PASSWORD: &str = "password-of-the-backend";
+pub(crate) const PASSWORD: &str = "password-of-the-backend";
 
 /// With `mmap`, a killed server leaves no file in `/dev/shm`.
 const SETTINGS: &str = "
-listen_addresses = '127.0.0.1'
+listen_addresses = '*'
 unix_socket_directories = '.'
 ssl = on
 fsync = off
 dynamic_shared_memory_type = mmap
 ";
 
-const ACCESS: &str = "local all all trust\nhostssl tofu tofu 127.0.0.1/32 scram-sha-256\n";
+const ACCESS: &str = "local all all trust\nhostssl tofu tofu 0.0.0.0/0 scram-sha-256\n";
 
 #[derive(Debug)]
-pub(super) struct Postgres {
+pub(crate) struct Postgres {
     programs: PathBuf,
     data: PathBuf,
     namespace: String,
@@ -43,7 +43,7 @@ pub(crate) fn programs() -> Option<PathBuf> {
 
 impl Postgres {
     /// Starts a server with the user and the database of the guide.
-    pub(super) fn start(lab: &Lab) -> Result<Postgres> {
+    pub(crate) fn start(lab: &Lab) -> Result<Postgres> {
         let server = Postgres {
             programs: programs().context("PostgreSQL is not installed")?,
             data: lab.directory().join("postgres"),

@@ -1,8 +1,10 @@
 //! One round of a sync: fetch, plan, review and apply.
 
+use std::path::Path;
+
 use domain_automation::sync::Approval;
 use domain_fleet::store::sync::PendingState;
-use reconcile::clock;
+use reconcile::{clock, context};
 
 use super::git::Repository;
 use super::journal::Journal;
@@ -65,7 +67,11 @@ impl Syncer<'_> {
     async fn apply(&self, commit: &str, saved: SavedPlan) -> Result<()> {
         // Read the holds after the plan, which may have taken minutes.
         let fleet = self.journal.read_fleet().await?;
-        let obstacles = saved.plan.obstacles(self.approval, &fleet, clock::now());
+        let mut obstacles = saved.plan.obstacles(self.approval, &fleet, clock::now());
+        // Only a workload has this folder. Another computer may share its host name with an app.
+        if let Some(host) = context::host().filter(|_| Path::new("/dev/incus").exists()) {
+            obstacles.extend(saved.plan.self_inflicted(&fleet, &host));
+        }
         let changes = saved.plan.summary();
         let (state, reason) = if obstacles.is_empty() {
             (PendingState::Applying, changes.clone())

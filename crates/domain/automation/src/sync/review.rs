@@ -4,9 +4,9 @@
 use std::collections::BTreeSet;
 
 use domain_fleet::operation::{self, Kind, Target};
-use domain_fleet::store::Fleet;
 use domain_fleet::store::entry::Entry;
 use domain_fleet::store::private_network::Phase;
+use domain_fleet::store::{AppRecord, Fleet};
 use domain_spec::app::AppType;
 use domain_spec::image::{Image, OciName};
 use domain_spec::value::moment::Moment;
@@ -160,6 +160,39 @@ impl Plan {
         let losses = self.losses.iter().filter(|_| approval == Approval::Routine);
         let losses = losses.map(|summary| format!("the plan warns: {summary}"));
         self.changes().filter_map(obstacle).chain(losses).collect()
+    }
+
+    /// Returns the changes that could stop the workload with this host name, in which the sync runs, during the apply.
+    pub fn self_inflicted(&self, fleet: &Fleet, host: &str) -> Vec<String> {
+        let runs_here = |(_, record): &(&String, &AppRecord)| {
+            let mut workloads =
+                (record.rollout_record.slots.values()).flat_map(|slot| &slot.workloads);
+            workloads.any(|one| one.name == host)
+                || record
+                    .spec()
+                    .is_some_and(|spec| spec.workload.process.hostname.as_deref() == Some(host))
+        };
+        let Some((app, record)) = fleet.apps.iter().find(runs_here) else {
+            return Vec::new();
+        };
+        let stack = record.spec().and_then(|spec| spec.stack.as_deref());
+        let stops_it = |(verb, resource): &(&str, &ResourceChange)| {
+            let name = resource.change.before["name"].as_str();
+            match resource.r#type.as_str() {
+                _ if matches!(*verb, "create" | "import") => false,
+                APP => name == Some(app),
+                "homelab_stack" => name == stack,
+                "homelab_cluster_member" => true,
+                _ => false,
+            }
+        };
+        let describe = |(verb, resource): (&str, &ResourceChange)| {
+            format!(
+                "the plan would {verb} {}, which could stop this sync during its apply",
+                resource.address
+            )
+        };
+        self.changes().filter(stops_it).map(describe).collect()
     }
 
     /// Describes the changes of existing resources that a migration leaves to a person. It may update the proxy, and

@@ -131,7 +131,9 @@ fn stack() -> String {
      volumes = { data = { class = \"replicated\" } }\ndepends_on = [homelab_app.agent]\n}\n"
         .to_owned()
         + &app("notes").exclusive_hcl()
-        + &app("reader").hcl()
+        + &app("reader")
+            .hcl()
+            .replace("from_stack", "read_only = true, from_stack")
 }
 
 /// Forms a cluster of two with a local and a shared pool.

@@ -12,22 +12,34 @@ use crate::observer::Observer;
 use crate::process::{combined_output, tool, wait_until};
 use crate::scenario::{Context, Need, Scenario, Tier};
 
-pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
-    name: "a_dead_lease_leads_to_recovery_and_a_pulled_cable_does_not",
-    proves: "On lvmcluster with sanlock, an app stays on a member that has only lost its LAN. After a power cut it \
-             restarts on the other member with its data, without a person. So does a stack of two apps.",
-    group: "shared-storage",
-    needs: &[Need::Incus7],
-    seconds: 2100,
-    tier: Tier::Soak,
-    run,
-}];
+pub(super) const SCENARIOS: &[Scenario] = &[
+    Scenario {
+        name: "a_dead_lease_leads_to_recovery_and_a_pulled_cable_does_not",
+        proves: "On lvmcluster with sanlock, an app stays on a member that has only lost its LAN. After a power cut it \
+             restarts on the other member with its data, without a person.",
+        group: "shared-storage",
+        needs: &[Need::Incus7],
+        seconds: 1500,
+        tier: Tier::Soak,
+        run: |context| run(context, false),
+    },
+    Scenario {
+        name: "a_stack_on_lvmcluster_restarts_with_its_data",
+        proves: "After a power cut, the two apps of a stack restart on the other member with their shared volume, without a person.",
+        group: "shared-storage",
+        needs: &[Need::Incus7],
+        seconds: 1500,
+        tier: Tier::Soak,
+        run: |context| run(context, true),
+    },
+];
 
 const TIMEOUT: Duration = Duration::from_secs(600);
 /// sanlock declares a lease dead 140 seconds after its last renewal.
 const LEASE_TIME: Duration = Duration::from_secs(180);
 
-fn run(context: &Context) -> Result<()> {
+/// The emulated machines are too slow for both an app and a stack.
+fn run(context: &Context, is_stack: bool) -> Result<()> {
     context.programs.agent()?;
     let homelabctl = context.programs.homelabctl()?;
     let machines = Machines::new("stock")?;
@@ -66,13 +78,17 @@ fn run(context: &Context) -> Result<()> {
         "provider \"homelab\" {{\n  strict = false\nendpoints = [{:?}]\nshared_pool = \"shared\"\n}}\n",
         endpoint(observer.socket())
     );
-    let apps = db.exclusive_hcl() + &stack();
-    workspace.main(&(provider + &agent("") + &apps.replace("\"30s\"", "\"10m\"")))?;
+    let (hcl, apps) = if is_stack {
+        (stack(), &["db", "reader"][..])
+    } else {
+        (db.exclusive_hcl(), &["db"][..])
+    };
+    workspace.main(&(provider + &agent("") + &hcl.replace("\"30s\"", "\"5m\"")))?;
     workspace.set_timeout(2 * TIMEOUT);
     workspace.apply()?.succeeded()?;
     machines.shell(
         1,
-        "for app in db notes; do incus exec $app-g0 -- sh -c 'echo kept >/data/row && sync' || exit; done",
+        "incus exec db-g0 -- sh -c 'echo kept >/data/row && sync'",
     )?;
     until("the lease of m2 is recorded", &|| {
         Ok(observer
@@ -81,28 +97,30 @@ fn run(context: &Context) -> Result<()> {
             .contains("generation"))
     })?;
 
-    machines.control("link 2 down")?;
-    until("status asks for the confirmation", &|| {
-        Ok(ctl("status")?.contains("fence-confirm"))
-    })?;
-    thread::sleep(LEASE_TIME);
-    let instances = observer.instances("default")?;
-    let has_stayed = instances
-        .iter()
-        .any(|one| one["name"] == "db-g0" && one["location"] == "m2");
-    let history = ctl("history")?;
-    ensure!(
-        has_stayed && !history.contains("confirmed"),
-        "{instances:#?}\n{history}"
-    );
-    machines.control("link 2 up")?;
-    until("m2 is back", &|| {
-        Ok(ctl("status")?.contains("Everything is as declared"))
-    })?;
+    if !is_stack {
+        machines.control("link 2 down")?;
+        until("status asks for the confirmation", &|| {
+            Ok(ctl("status")?.contains("fence-confirm"))
+        })?;
+        thread::sleep(LEASE_TIME);
+        let instances = observer.instances("default")?;
+        let has_stayed = instances
+            .iter()
+            .any(|one| one["name"] == "db-g0" && one["location"] == "m2");
+        let history = ctl("history")?;
+        ensure!(
+            has_stayed && !history.contains("confirmed"),
+            "{instances:#?}\n{history}"
+        );
+        machines.control("link 2 up")?;
+        until("m2 is back", &|| {
+            Ok(ctl("status")?.contains("Everything is as declared"))
+        })?;
+    }
 
     machines.control("cut 2")?;
     let cut_at = Instant::now();
-    for app in ["db", "notes", "reader"] {
+    for app in apps {
         until(&format!("{app} runs on m1"), &|| {
             let workload = observer.only_workload(app)?;
             Ok(workload.location == "m1" && workload.is_running())
@@ -130,10 +148,14 @@ fn stack() -> String {
     "resource \"homelab_stack\" \"notes\" {\nname = \"notes\"\nmember = \"m2\"\n\
      volumes = { data = { class = \"replicated\" } }\ndepends_on = [homelab_app.agent]\n}\n"
         .to_owned()
-        + &app("notes").exclusive_hcl()
+        + &app("db").exclusive_hcl()
         + &app("reader")
             .hcl()
             .replace("from_stack", "read_only = true, from_stack")
+            .replace(
+                "stack = homelab",
+                "depends_on = [homelab_app.db]\nstack = homelab",
+            )
 }
 
 /// Forms a cluster of two with a local and a shared pool.

@@ -67,5 +67,8 @@ pub(super) fn run(context: &Context) -> Result<()> {
         calls.iter().all(|call| *call == "start"),
         "the agent has called {calls:?}"
     );
-    fleet.expect_output("podman volume ls --quiet | wc -l", "1")
+    fleet.expect_output(
+        "podman volume ls --quiet | cut -d _ -f 1 | sort | xargs",
+        "homelab-checkpoint homelab-history",
+    )
 }

@@ -6,7 +6,6 @@ use std::sync::{Arc, Mutex};
 
 use homelab_agent::Config;
 use reconcile::cluster::Settings;
-use serde_json::Value;
 use simulator::server::{Control, Fate, FaultInjector, RequestView, Server};
 use tempfile::TempDir;
 use tokio::task::{AbortHandle, JoinSet};
@@ -95,25 +94,18 @@ impl Machines {
     }
 
     pub(crate) fn instances(&self) -> Vec<Instance> {
-        let list: Value = serde_json::from_slice(&self.control.instances()).expect("JSON");
-        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-        let read = |one: &Value| Instance {
-            name: text(&one["name"]),
-            app: text(&one["config"]["user.homelab-ops.app"]),
-            image: text(&one["config"]["user.homelab-ops.image"]),
-            member: text(&one["location"]),
-            runs: one["status"] == "Running",
-            start: text(&one["last_used_at"]),
-            fleet: one["config"]["environment.HOMELAB_FLEET_PROJECT"]
-                .as_str()
-                .map(str::to_owned),
-        };
-        list["metadata"]
-            .as_array()
-            .expect("a list")
-            .iter()
-            .map(read)
-            .collect()
+        self.control.map_instances(|one, config| {
+            let text = |key| config.get(key).cloned();
+            Instance {
+                name: one.name,
+                app: text("user.homelab-ops.app").unwrap_or_default(),
+                image: text("user.homelab-ops.image").unwrap_or_default(),
+                member: one.member,
+                runs: one.is_running,
+                start: one.started_at,
+                fleet: text("environment.HOMELAB_FLEET_PROJECT"),
+            }
+        })
     }
 
     fn judge(&self, all: &[Instance]) {
@@ -135,12 +127,8 @@ impl Machines {
     async fn run(self: Arc<Self>) {
         let mut tasks = JoinSet::new();
         let mut running: BTreeMap<(String, String), AbortHandle> = BTreeMap::new();
-        let mut last = bytes::Bytes::new();
         loop {
             sleep(seconds(1) / 2).await;
-            if core::mem::replace(&mut last, self.control.instances()) == last {
-                continue;
-            }
             let all = self.instances();
             self.judge(&all);
             let mut before = core::mem::take(&mut running);

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::super::instance::Power;
+use super::super::instance::{Instance, Power};
 use super::super::state::{is_on, key};
 use super::Control;
 
@@ -17,6 +17,19 @@ pub struct TrueInstance {
     pub is_broken: bool,
     pub is_protected: bool,
     pub started_at: String,
+}
+
+impl TrueInstance {
+    fn of(name: &str, instance: &Instance) -> Self {
+        Self {
+            name: name.to_owned(),
+            member: instance.location.clone(),
+            is_running: instance.power == Power::Running,
+            is_broken: instance.last_words().is_some(),
+            is_protected: is_on(&instance.config, "security.protection.delete"),
+            started_at: instance.last_used_at.clone(),
+        }
+    }
 }
 
 /// What a member's kernel knows of an instance that runs or is frozen.
@@ -82,14 +95,19 @@ impl Control {
         state
             .instances_of(Some("default"))
             .filter(|(_, instance)| instance.config.get(key).is_some_and(|set| set == value))
-            .map(|((_, name), instance)| TrueInstance {
-                name: name.clone(),
-                member: instance.location.clone(),
-                is_running: instance.power == Power::Running,
-                is_broken: instance.last_words().is_some(),
-                is_protected: is_on(&instance.config, "security.protection.delete"),
-                started_at: instance.last_used_at.clone(),
-            })
+            .map(|((_, name), instance)| TrueInstance::of(name, instance))
+            .collect()
+    }
+
+    /// Returns what `read` makes of each instance of all projects, and of its config.
+    pub fn map_instances<T>(
+        &self,
+        read: impl Fn(TrueInstance, &BTreeMap<String, String>) -> T,
+    ) -> Vec<T> {
+        let state = self.0.state();
+        let instances = state.instances.iter();
+        instances
+            .map(|((_, name), instance)| read(TrueInstance::of(name, instance), &instance.config))
             .collect()
     }
 

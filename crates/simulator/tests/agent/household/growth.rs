@@ -12,7 +12,7 @@ use reconcile::protection::{catalog, moves, restore};
 use reconcile::recovery::{self, Answer};
 use tokio::time::sleep;
 
-use super::{Household, single};
+use super::{Household, scale, single};
 use crate::fixtures::stacks::{app, apply_stack_with};
 use crate::site::{Site, play, seconds};
 
@@ -105,10 +105,12 @@ async fn counts(units: u32) -> [(&'static str, (usize, usize)); 4] {
 }
 
 #[test]
-fn the_work_for_one_unit_is_the_same_beside_2_others_and_beside_59() {
-    let (few, many) = (play(counts(3)), play(counts(60)));
+fn the_work_for_one_unit_is_the_same_beside_few_and_many_others() {
+    // `make sim` plays 60 units.
+    let units = 15 * scale().pow(2);
+    let (few, many) = (play(counts(3)), play(counts(units)));
     // Each second unit has three volumes, and each volume has a copy.
-    let all_volumes = 60 * 4;
+    let all_volumes = units as usize * 4;
     for ((operation, (requests, volumes)), (_, (more_requests, more_volumes))) in
         few.into_iter().zip(many)
     {

@@ -22,7 +22,7 @@ check: ## Check the format, the lints and the unit tests (the default)
 	@cargo test --workspace --quiet
 
 # `make check` runs the same test with few inputs. Each run prints its seed; pass it as FUZZ_SEED to repeat the run.
-# Only the decoders are optimised, so cargo reuses the other crates, and overflow checks and debug assertions stay on.
+# Only the decoders are optimised, so cargo reuses the other crates, and overflow checks stay on.
 FUZZ_INPUTS ?= 10000000
 FUZZ_SEED ?= $(shell date +%s)
 FUZZ_OPTIMISED = tfplugin serde_json unicode-normalization rmpv rmp stats_alloc

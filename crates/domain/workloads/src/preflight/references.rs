@@ -3,7 +3,7 @@
 
 use domain_fleet::facts::Facts;
 use domain_spec::app::device::{device_path, workload_path};
-use domain_spec::app::{AppSpec, Replicas, Volume, VolumeClass};
+use domain_spec::app::{AppSpec, Volume, VolumeClass};
 use domain_spec::value::issue::{Issue, Step};
 
 use super::dry_run::PREFIX;
@@ -163,10 +163,6 @@ fn group(spec: &AppSpec, facts: &Facts, issues: &mut Vec<Issue>) {
         }
         None => "This server is not in a cluster, so it has no groups".to_owned(),
     };
-    debug_assert!(
-        matches!(spec.replicas, Replicas::Count(_)),
-        "placement is refused with per-node"
-    );
     issues.push(Issue::new(
         vec![Step::Attribute("placement"), Step::Attribute("group")],
         format!("The cluster group {group:?} does not exist"),

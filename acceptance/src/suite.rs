@@ -1,5 +1,5 @@
-//! `make test`: compiles and lints, and then runs the unit tests beside the scenarios. CI then runs further scenarios in
-//! its spare time.
+//! `make test`: runs the unit tests beside the lints, and then the scenarios. CI then runs further scenarios in its spare
+//! time.
 #![allow(clippy::print_stdout, reason = "this command prints its results")]
 
 use std::path::PathBuf;
@@ -55,22 +55,24 @@ pub fn run(started_at: jiff::Timestamp) -> Result<u8> {
     launcher.programs.build_all()?;
     let mut runner = Runner::new(launcher)?;
     runner.allowed_skips = allowed_skips(tofu::on_path("micromamba").is_some());
-    // A compiler would starve the labs, so all that compiles comes first.
-    for tally in [
-        timed("cargo fmt", || cargo(FORMAT))?,
-        timed("cargo test --no-run", || cargo(TEST_BUILD))?,
-        timed("cargo clippy", || cargo(LINTS))?,
-        timed("cargo deny", || lint(Command::new(cargo_deny).args(DENY)))?,
-        timed("shellcheck", || lint(&mut tool("sh", &["-c", SHELLCHECK])))?,
-    ] {
-        runner.tally.add(&tally);
-    }
-    let unit_tests = thread::scope(|scope| {
+    runner
+        .tally
+        .add(&timed("cargo test --no-run", || cargo(TEST_BUILD))?);
+    // These finish before the first lab starts. A starved lab runs longer, and its daemons poll all that time.
+    let tallies = thread::scope(|scope| {
         let testing = scope.spawn(|| timed("cargo test", || cargo(TESTS)));
-        runner.run(&scenarios::up_to(Tier::Test))?;
-        testing.join().map_err(|_| anyhow!("a check panicked"))?
+        anyhow::Ok([
+            timed("cargo fmt", || cargo(FORMAT))?,
+            timed("cargo deny", || lint(Command::new(cargo_deny).args(DENY)))?,
+            timed("shellcheck", || lint(&mut tool("sh", &["-c", SHELLCHECK])))?,
+            timed("cargo clippy", || cargo(LINTS))?,
+            testing.join().map_err(|_| anyhow!("a check panicked"))??,
+        ])
     })?;
-    runner.tally.add(&unit_tests);
+    for tally in &tallies {
+        runner.tally.add(tally);
+    }
+    runner.run(&scenarios::up_to(Tier::Test))?;
     runner.retry(budget)?;
     if let Some(budget) = budget
         && !runner.has_failures()

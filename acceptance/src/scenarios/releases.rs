@@ -73,8 +73,18 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "releases",
         needs: &[Need::X86, Need::Images],
         seconds: 180,
-        tier: Tier::Test,
+        tier: Tier::Scenarios,
         run: |context| fleet::taken_over(context, &FIFTH),
+    },
+    Scenario {
+        name: "the_first_apply_after_the_fifth_release_changes_only_the_agents",
+        proves: "The current build opens the encrypted state, the secrets and the cluster of the fifth release. Its first \
+                 apply restarts no app, and the apps still have their files and reach each other.",
+        group: "releases",
+        needs: &[Need::X86, Need::Images],
+        seconds: 120,
+        tier: Tier::Test,
+        run: |context| fleet::upgraded(context, &FIFTH),
     },
     Scenario {
         name: "a_device_of_the_third_release_is_taken_over_as_it_is",

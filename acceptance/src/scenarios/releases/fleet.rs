@@ -22,7 +22,23 @@ use crate::workspace::Workspace;
 
 const LEFT: &str = "/data/left";
 
-pub(super) fn taken_over(context: &Context, release: &Release) -> Result<()> {
+/// A lab with a release's fleet, after the first apply of the current build.
+struct Fleet {
+    workspace: Workspace,
+    servers: Option<Servers>,
+    lab: Lab,
+    /// The content of `main.tf`.
+    text: String,
+}
+
+/// Checks only the upgrade, without later changes.
+pub(super) fn upgraded(context: &Context, release: &Release) -> Result<()> {
+    let Fleet { servers, lab, .. } = upgrade(context, release)?;
+    drop(servers);
+    lab.down()
+}
+
+fn upgrade(context: &Context, release: &Release) -> Result<Fleet> {
     let incus = if release.has_oci_images() {
         Incus::V7
     } else {
@@ -77,7 +93,24 @@ pub(super) fn taken_over(context: &Context, release: &Release) -> Result<()> {
     if is_project {
         project::expect_recorded(&workspace, &observer)?;
     }
+    Ok(Fleet {
+        workspace,
+        servers,
+        lab,
+        text,
+    })
+}
 
+/// Upgrades the fleet, and then changes, restores and destroys its apps.
+pub(super) fn taken_over(context: &Context, release: &Release) -> Result<()> {
+    let Fleet {
+        mut workspace,
+        servers,
+        lab,
+        text,
+    } = upgrade(context, release)?;
+    let observer = lab.observer();
+    let db = observer.only_workload("db")?;
     let successor = |one: &Workload| format!("web-{}-g{}", one.ordinal, one.generation + 1);
     let web: Vec<String> = observer.workloads("web")?.iter().map(successor).collect();
     let rolled = text.replace("STEP = \"2\"", "STEP = \"3\"");
@@ -100,7 +133,7 @@ pub(super) fn taken_over(context: &Context, release: &Release) -> Result<()> {
         points::restore_each(context, &workspace, &observer, release)?;
         points::delete_rescue_volumes(&observer)?;
     }
-    if is_project {
+    if release.content == Content::Project {
         project::convert(context, &mut workspace)?;
         project::change_and_restore(&workspace, &observer, release)?;
         fs::remove_file(workspace.folder().join("agent.tf"))?;

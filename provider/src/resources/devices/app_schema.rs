@@ -88,7 +88,7 @@ fn container() -> [Attribute; 9] {
         .describe("Opens ports on all addresses of the device."),
         Attribute::nested_map("volumes", [path(), text("owner").describe(
             "The numeric user and group that own the volume's root folder, such as `472:473`. If unset, a new volume belongs to \
-             the numeric user that all its containers run as, and an existing volume keeps its owner. It needs the agent 0.3.",
+             the numeric user that all its containers run as, and an existing volume keeps its owner.",
         )]).optional().describe(
             "Volumes of Podman, by name. Containers of the app that use the same name share the volume. A device never deletes one.",
         ),

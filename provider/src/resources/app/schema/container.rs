@@ -59,7 +59,7 @@ pub(super) fn process() -> [Attribute; 14] {
         Attribute::string("logs").optional().describe(
             "Where the output goes: `kept` in files of a bounded size, or `console`, which each read clears. A kept log ends \
              `incus console --show-log`. The default is `kept`, except for agents, virtual machines, projects that forbid \
-             `raw.lxc`, adopted instances, and apps that were created before version 0.3. A change starts a new generation.",
+             `raw.lxc`, adopted instances, and apps that an earlier release has created with `console`. A change starts a new generation.",
         ),
         size("shm_size").describe("The size of `/dev/shm` in a container, such as `256MiB`. It needs Incus 6.16 or newer."),
         Attribute::nested_map("tmpfs", [size("size").describe("The maximum size, such as `1GiB`. The default is half \

@@ -86,17 +86,13 @@ impl Context {
 pub fn person() -> String {
     let user = first_variable(&["SUDO_USER", "USER", "USERNAME", "LOGNAME"]);
     let user = user.unwrap_or_else(|| "user".to_owned());
-    match host() {
-        Some(host) => format!("{user}@{host}"),
-        None => user,
-    }
+    format!("{user}@{}", host())
 }
 
 /// Returns the host name of this computer.
-pub fn host() -> Option<String> {
-    let host = std::fs::read_to_string("/proc/sys/kernel/hostname").ok();
-    let host = host.or_else(|| first_variable(&["COMPUTERNAME", "HOSTNAME"]))?;
-    Some(host.trim().to_owned())
+pub fn host() -> String {
+    let uname = rustix::system::uname();
+    uname.nodename().to_string_lossy().into_owned()
 }
 
 fn first_variable(names: &[&str]) -> Option<String> {

@@ -69,8 +69,8 @@ impl Syncer<'_> {
         let fleet = self.journal.read_fleet().await?;
         let mut obstacles = saved.plan.obstacles(self.approval, &fleet, clock::now());
         // Only a workload has this folder. Another computer may share its host name with an app.
-        if let Some(host) = context::host().filter(|_| Path::new("/dev/incus").exists()) {
-            obstacles.extend(saved.plan.self_inflicted(&fleet, &host));
+        if Path::new("/dev/incus").exists() {
+            obstacles.extend(saved.plan.self_inflicted(&fleet, &context::host()));
         }
         let changes = saved.plan.summary();
         let (state, reason) = if obstacles.is_empty() {

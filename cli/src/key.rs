@@ -6,7 +6,7 @@ pub(crate) mod passphrase;
 mod states;
 
 use std::error::Error;
-use std::io;
+use std::io::{self, IsTerminal as _};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
@@ -118,6 +118,13 @@ pub(crate) fn of_project(folder: &Path) -> Result<Option<Passphrase>> {
         Some(passphrase) => passphrase
             .open_key(&read(folder, KEY_FILE)?)
             .map_err(|_| wrong())?,
+        None if passphrase::exported().is_none() && !io::stderr().is_terminal() => {
+            return Err(format!(
+                "the command needs the key of this project, and has no terminal to ask for the passphrase. Run `{EXPORT}`, or set {}",
+                passphrase::VARIABLE
+            )
+            .into());
+        }
         None => unlock(folder, KEY_FILE)?,
     };
     // During a change, the old key opens what the new one doesn't open yet.

@@ -27,6 +27,15 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: spreads,
     },
     Scenario {
+        name: "a_plan_warns_of_a_move_to_an_unknown_member",
+        proves: "The plan names the members if an app or a stack gets a `member` that the cluster lacks.",
+        group: "app",
+        needs: &[],
+        seconds: 15,
+        tier: Tier::Scenarios,
+        run: unknown_member,
+    },
+    Scenario {
         name: "scaling_up_and_down_keeps_the_first_replica",
         proves: "Scaling from one replica to three and back never replaces replica 0, and deletes the surplus \
                  replicas.",
@@ -169,6 +178,28 @@ fn spreads(context: &Context) -> Result<()> {
     members.sort_unstable();
     ensure!(members == ["m1", "m2", "m3"], "{workloads:#?}");
     workspace.destroy_after_empty_plan()
+}
+
+fn unknown_member(context: &Context) -> Result<()> {
+    let lab = context.cluster()?;
+    let workspace = context.workspace_on(&lab, "app-member", "validate-member")?;
+    let hcl = |member: &str| {
+        let mut app = App::new("pinned", 1, VERSION_1);
+        app.more = format!("placement = {{ member = {member:?} }}");
+        let stack = format!("name = \"wiki\"\nmember = {member:?}\nallow_stop = true");
+        format!(
+            "{}\nresource \"homelab_stack\" \"wiki\" {{\n{stack}\n}}",
+            app.hcl()
+        )
+    };
+    workspace.deploy(&hcl("m1"))?;
+    workspace.main(&hcl("m4"))?;
+    let warning = ["The member m4 does not exist", "The members are m1, m2, m3"];
+    for address in ["homelab_app.pinned", "homelab_stack.wiki"] {
+        let plan = workspace.run(&["plan", "-no-color", &format!("-target={address}")])?;
+        plan.succeeded()?.says_all(&warning)?;
+    }
+    workspace.destroy()?.succeeded().map(drop)
 }
 
 fn scales(context: &Context) -> Result<()> {

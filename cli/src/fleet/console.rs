@@ -106,7 +106,9 @@ pub(super) async fn run(command: Command) -> Result<String> {
         Command::Revoke { name, connection } => {
             check_name(&name)?;
             if keys::revoke(&connection.cluster()?, &name).await? {
-                return Ok(format!("The key {name} is revoked."));
+                return Ok(format!(
+                    "The key {name} is revoked. It can start no action, and may still read for up to 30 seconds."
+                ));
             }
             Err(
                 format!("the console has no key {name}. `homelabctl console list` lists the keys")

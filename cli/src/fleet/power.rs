@@ -70,7 +70,7 @@ pub(super) async fn stop(Stop { new, power }: Stop) -> Result<String> {
             .await
             .map_err(|error| error.describe_in_full())?;
         lines.push(format!(
-            "`tofu apply` will create {unit} stopped. Then copy its data with `homelabctl cp --replace`, run `homelabctl start {}`, and apply again.",
+            "`tofu apply` will create {unit} stopped. Then copy its data with `homelabctl cp --replace` or `homelabctl restore`, run `homelabctl start {}`, and apply again.",
             unit.argument()
         ));
     }

@@ -29,7 +29,8 @@ pub(crate) fn volumes_kept(name: &str, project: &str, volumes: &[ObservedVolume]
         )
     };
     Diagnostic::warning(format!("The destroy kept the volumes of app {name}")).detail(format!(
-        "A new app with the same name reuses these volumes. If you want to delete their data, run:\n{}\n\n\
+        "A new app with the same name reuses these volumes, and `homelabctl files {name} /` reads them. \
+         If you want to delete their data, run:\n{}\n\n\
          Standby copies and rescue volumes stay too. Their names in `incus storage volume list POOL` begin with `homelab`.",
         volumes.iter().map(command).collect::<String>()
     ))

@@ -75,11 +75,7 @@ impl VolumeFindings {
             if disposal::is_rescue(fleet, &unit, volume) && !fleet.moves.contains_key(&unit) {
                 let delete = rescue::delete_command(volume, volumes);
                 let pause = fleet.backup(&unit).map_or("", |_| PAUSE);
-                let arguments = if units.contains(&unit) {
-                    unit.argument()
-                } else {
-                    format!("APP --from {}", unit.name())
-                };
+                let arguments = unit.argument();
                 let help = format!(
                     "It holds data that is no longer in use; see `homelabctl snapshots {arguments}`. When you no longer need it, run {delete}.{pause}"
                 );

@@ -19,6 +19,15 @@ pub(crate) async fn of_move(
     let [before, after] = members;
     let (unit, to) = unit.zip(after.as_str()).filter(|_| before != after)?;
     let (cluster, look) = look(session).await?;
+    let names = Vec::from_iter(look.listing.members.iter().map(|one| one.name.as_str()));
+    // This is no error, because the same apply may join the member.
+    if !names.is_empty() && !names.contains(&to) {
+        let detail = format!(
+            "The members are {}. Unless {to} joins first, the apply refuses to move {unit}.",
+            names.join(", ")
+        );
+        return warning(format!("The member {to} does not exist"), &[detail]);
+    }
     let lines = describe_declared(
         &look.view(&cluster.project),
         &look.stored_volumes,

@@ -93,7 +93,7 @@ fn at_every_request(app: &str, image: &str) {
         Some(())
     };
     let requests = (1..)
-        .step_by(crate::stride(3))
+        .step_by(crate::stride(5))
         .take_while(|after| play(story(*after)).is_some())
         .last()
         .unwrap_or(0);

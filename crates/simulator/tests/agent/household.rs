@@ -1,4 +1,4 @@
-//! Tests of a whole household, on an Incus whose requests cost what they cost in a lab. `make sim` plays twice the size.
+//! Tests of a whole household, on an Incus whose requests cost what they cost in a lab. `make sim` plays larger ones.
 
 mod forwards;
 mod growth;
@@ -26,7 +26,7 @@ use crate::site::{ApplyOptions, Site, play, seconds};
 /// The processor time of a start in the simulator, on each of its two cores.
 const START: Duration = Duration::from_millis(700);
 
-/// Returns how many times 20 units the stories have.
+/// Returns the factor of the stories' deadlines, which is 2 in `make sim`.
 fn scale() -> u32 {
     if crate::stride(2) == 1 { 2 } else { 1 }
 }
@@ -93,7 +93,7 @@ impl Household {
 
     /// Like [`Self::of`]. Each app has the record 1 in its copy, and from now on requests cost time.
     async fn at_rest() -> Self {
-        let household = Self::of(20 * scale()).await;
+        let household = Self::of(if scale() == 1 { 12 } else { 40 }).await;
         for workload in household.serving().values() {
             assert!(household.site.control.write(workload, [1]));
         }

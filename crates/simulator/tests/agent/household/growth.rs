@@ -106,8 +106,7 @@ async fn counts(units: u32) -> [(&'static str, (usize, usize)); 4] {
 
 #[test]
 fn the_work_for_one_unit_is_the_same_beside_few_and_many_others() {
-    // `make sim` plays 60 units.
-    let units = 15 * scale().pow(2);
+    let units = if scale() == 1 { 12 } else { 60 };
     let (few, many) = (play(counts(3)), play(counts(units)));
     // Each second unit has three volumes, and each volume has a copy.
     let all_volumes = units as usize * 4;

@@ -222,7 +222,7 @@ fn an_abort_that_is_killed_at_any_request_loses_nothing() {
         );
         true
     };
-    let stride = crate::stride(3);
+    let stride = crate::stride(5);
     let played = (0..).step_by(stride).take_while(|at| play(story(*at)));
     assert!(played.count() * stride > 15);
 }

@@ -60,7 +60,7 @@ pub(crate) async fn wait_for_the_agent(site: &Site) {
 
 #[test]
 fn the_agent_finishes_a_move_that_was_killed_at_any_request() {
-    for_each_request(3, async |site, at| {
+    for_each_request(5, async |site, at| {
         let reached = at_request(site, at, Fate::ResponseLost);
         let is_killed = tokio::select! {
             () = reached.notified() => true,
@@ -75,7 +75,7 @@ fn the_agent_finishes_a_move_that_was_killed_at_any_request() {
 
 #[test]
 fn the_next_apply_finishes_a_move_whose_last_request_arrives_late() {
-    for_each_request(4, async |site, at| {
+    for_each_request(7, async |site, at| {
         let reached = at_request(site, at, Fate::Held(seconds(1)));
         let is_killed = tokio::select! {
             () = reached.notified() => true,
@@ -95,7 +95,7 @@ fn the_next_apply_finishes_a_move_whose_last_request_arrives_late() {
 
 #[test]
 fn no_write_is_lost_if_the_new_member_is_cut_off_at_any_request() {
-    for_each_request(4, async |site, at| {
+    for_each_request(7, async |site, at| {
         let reached = at_request(site, at, Fate::Answered);
         let mut moving = Box::pin(move_to(site, db(), "m2"));
         tokio::select! {

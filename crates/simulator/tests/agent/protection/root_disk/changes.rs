@@ -159,7 +159,9 @@ fn a_change_that_is_killed_at_any_request_keeps_the_disk() {
             );
             is_killed
         };
-        assert!((0..).take_while(|at| play(story(*at))).count() > 15);
+        let stride = crate::stride(3);
+        let played = (0..).step_by(stride).take_while(|at| play(story(*at)));
+        assert!(played.count() * stride > 15);
     }
 }
 

@@ -61,6 +61,8 @@ impl Launcher {
         let mut child = Command::new(THIS_PROGRAM)
             .args(["attempt", name, &self.kill_every.to_string()])
             .args([self.programs.folder.path(), logs.path()])
+            // The daemons of the labs inherit this, and then spend less time on collecting garbage.
+            .env("GOGC", "400")
             .stdin(Stdio::null())
             .spawn()
             .with_context(|| format!("starting {name}"))?;

@@ -32,8 +32,8 @@ mod tests {
 
     #[test]
     fn the_quick_targets_keep_to_their_time() {
-        // Two cores run three scenarios at a time.
-        for (tier, limit) in [(Tier::Smoke, 750), (Tier::Test, 4600)] {
+        // On two slow cores, the build, the lints and the unit tests leave CI about half an hour for scenarios.
+        for (tier, limit) in [(Tier::Smoke, 750), (Tier::Test, 3650)] {
             let seconds: u32 = up_to(tier).iter().map(|one| one.seconds).sum();
             assert!(
                 (1..=limit).contains(&seconds),

@@ -25,7 +25,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "chores",
         needs: &[Need::Images, Need::S3, Need::Postgres],
         seconds: 105,
-        tier: Tier::Test,
+        tier: Tier::Scenarios,
         run: guide::run,
     },
     Scenario {
@@ -97,7 +97,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "chores",
         needs: &[Need::Images],
         seconds: 15,
-        tier: Tier::Scenarios,
+        tier: Tier::Test,
         run: profile_volume::run,
     },
     Scenario {

@@ -15,38 +15,25 @@ use super::status_page::server::agent_with_page;
 use crate::scenario::{Context, Need, Scenario, Tier};
 use site::Site;
 
-pub(super) const SCENARIOS: &[Scenario] = &[
-    Scenario {
-        name: "a_stack_and_an_app_come_back_after_a_power_cut_of_the_site",
-        proves: "All members lose their power, and boot together. A stack and an app with an automatic failover answer \
-                 without a person, on their old members, with all their confirmed writes.",
-        group: "household",
-        needs: NEEDS,
-        seconds: 120,
-        tier: Tier::Test,
-        run: |context| boots(context, &[2, 1]),
-    },
-    Scenario {
-        name: "ten_units_come_back_after_a_power_cut_of_the_site",
-        proves: "All members lose their power, and boot together. Each of ten units with an automatic failover answers \
-                 without a person, on its old member, with all its confirmed writes.",
-        group: "household",
-        needs: NEEDS,
-        seconds: 200,
-        tier: Tier::Scenarios,
-        run: |context| boots(context, &[2, 2, 1, 1, 1, 1, 1, 1, 1, 1]),
-    },
-];
+pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
+    name: "ten_units_come_back_after_a_power_cut_of_the_site",
+    proves: "All members lose their power, and boot together. Each of ten units with an automatic failover answers without \
+             a person, on its old member, with all its confirmed writes.",
+    group: "household",
+    needs: &[Need::Registry, Need::LoopDevices],
+    seconds: 200,
+    tier: Tier::Scenarios,
+    run: boots,
+}];
 
-const NEEDS: &[Need] = &[Need::Registry, Need::LoopDevices];
+/// The number of containers in each unit of the scenario.
+const SIZES: [usize; 10] = [2, 2, 1, 1, 1, 1, 1, 1, 1, 1];
 
 /// The limit of each wait. It allows for other scenarios on the same cores; the benchmark measures the speed.
 const TIMEOUT: Duration = Duration::from_secs(600);
 
-/// `sizes` has the number of containers in each unit.
-fn boots(context: &Context, sizes: &[usize]) -> Result<()> {
-    let units = fleet::units(sizes.iter().copied(), 1);
-    let site = Site::up(context, "household-boot", units, TIMEOUT)?;
+fn boots(context: &Context) -> Result<()> {
+    let site = Site::up(context, "household-boot", fleet::units(SIZES, 1), TIMEOUT)?;
     site.run(&agent_with_page(""), || {
         let observer = site.lab.observer();
         let before = site.members(&observer)?;

@@ -20,7 +20,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "moves",
         needs: &[Need::Images],
         seconds: 180,
-        tier: Tier::Smoke,
+        tier: Tier::Scenarios,
         run: |context| stories::planned(context, Incus::Os, "dir"),
     },
     Scenario {
@@ -39,7 +39,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "moves",
         needs: &[Need::Incus7],
         seconds: 40,
-        tier: Tier::Scenarios,
+        tier: Tier::Smoke,
         run: edited_file::run,
     },
     Scenario {

@@ -25,7 +25,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "privacy",
         needs: &[Need::Images],
         seconds: 110,
-        tier: Tier::Test,
+        tier: Tier::Scenarios,
         run: isolation::on_one_server,
     },
     Scenario {
@@ -54,7 +54,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "privacy",
         needs: &[Need::Images],
         seconds: 70,
-        tier: Tier::Scenarios,
+        tier: Tier::Test,
         run: first_start::run,
     },
     Scenario {

@@ -67,7 +67,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "data",
         needs: WITH_COPIES,
         seconds: 100,
-        tier: Tier::Test,
+        tier: Tier::Scenarios,
         run: restore_test::run,
     },
     Scenario {

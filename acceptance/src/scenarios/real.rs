@@ -125,7 +125,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "real",
         needs: &[Need::Images, Need::OpenTofu],
         seconds: 150,
-        tier: Tier::Test,
+        tier: Tier::Scenarios,
         run: getting_started::run,
     },
     Scenario {

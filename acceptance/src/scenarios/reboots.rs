@@ -21,7 +21,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "reboots",
         needs: &[Need::Incus7],
         seconds: 170,
-        tier: Tier::Test,
+        tier: Tier::Scenarios,
         run: by_command,
     },
     Scenario {
@@ -48,7 +48,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "reboots",
         needs: &[Need::Incus7],
         seconds: 80,
-        tier: Tier::Scenarios,
+        tier: Tier::Test,
         run: failed_update,
     },
 ];

@@ -18,7 +18,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "vms",
         needs: ONE_SERVER,
         seconds: 110,
-        tier: Tier::Test,
+        tier: Tier::Scenarios,
         run: changes::appliance_grows,
     },
     Scenario {
@@ -28,7 +28,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "vms",
         needs: &[],
         seconds: 40,
-        tier: Tier::Scenarios,
+        tier: Tier::Test,
         run: changes::imported_container,
     },
     Scenario {

@@ -71,7 +71,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "stacks",
         needs: &[Need::Images],
         seconds: 40,
-        tier: Tier::Test,
+        tier: Tier::Scenarios,
         run: subpath::run,
     },
 ];

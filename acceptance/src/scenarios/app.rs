@@ -185,7 +185,7 @@ fn unknown_member(context: &Context) -> Result<()> {
     let workspace = context.workspace_on(&lab, "app-member", "validate-member")?;
     let hcl = |member: &str| {
         let mut app = App::new("pinned", 1, VERSION_1);
-        app.more = format!("placement = {{ member = {member:?} }}");
+        app.more = format!("placement = {{ member = {member:?} }}\n");
         let stack = format!("name = \"wiki\"\nmember = {member:?}\nallow_stop = true");
         format!(
             "{}\nresource \"homelab_stack\" \"wiki\" {{\n{stack}\n}}",

@@ -237,6 +237,14 @@ fn a_stack_changes_its_member_only_if_nothing_stays_behind() {
 }
 
 #[test]
+fn a_move_to_a_misspelled_member_names_the_members() {
+    let observed = cluster(&[library("m1")]);
+    let issue = admit::check_move(&stack("n2"), Some(&stack("m1")), &observed).expect("refused");
+    assert_eq!(issue.summary, "The member n2 does not exist");
+    assert!(issue.detail.contains("m1, m2"), "{}", issue.detail);
+}
+
+#[test]
 fn an_existing_volume_grows_and_changes_its_owner_only_as_declared() {
     let owned = ObservedVolume {
         owner: "33:0".parse().ok(),

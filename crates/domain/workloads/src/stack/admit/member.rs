@@ -95,6 +95,13 @@ pub fn check_move(
     };
     let name = &declared.name;
     let volumes = elsewhere(volumes(observed).collect());
+    let workloads = elsewhere(observed.workloads.clone());
+    if volumes.is_empty() && workloads.is_empty() {
+        return None;
+    }
+    if let Err(issue) = check_exists(member, observed) {
+        return Some(issue);
+    }
     if !volumes.is_empty() {
         return Some(refusal(
             format!("Stack {name} has volumes, so it can't move to {member}"),
@@ -105,16 +112,13 @@ pub fn check_move(
             ),
         ));
     }
-    let workloads = elsewhere(observed.workloads.clone());
-    (!workloads.is_empty()).then(|| {
-        refusal(
-            format!("Stack {name} has workloads, so it can't move to {member}"),
-            format!(
-                "These workloads would stay behind: {}. To move them with a brief stop, set `allow_stop = true`.",
-                workloads.join(", ")
-            ),
-        )
-    })
+    Some(refusal(
+        format!("Stack {name} has workloads, so it can't move to {member}"),
+        format!(
+            "These workloads would stay behind: {}. To move them with a brief stop, set `allow_stop = true`.",
+            workloads.join(", ")
+        ),
+    ))
 }
 
 /// Returns the volumes of the stack and of its apps.
@@ -126,11 +130,7 @@ fn volumes(observed: &ObservedStack) -> impl Iterator<Item = Located> {
     shared.chain(observed.app_volumes.iter().cloned())
 }
 
-fn check_declared(
-    member: &str,
-    observed: &ObservedStack,
-    cluster: &Observation,
-) -> Result<(), Issue> {
+fn check_exists(member: &str, observed: &ObservedStack) -> Result<(), Issue> {
     let members = observed.members.iter().map(|one| one.name.as_str());
     let names: Vec<&str> = members.chain(observed.standalone.as_deref()).collect();
     if !names.contains(&member) {
@@ -140,6 +140,15 @@ fn check_declared(
         };
         return Err(refusal(format!("The member {member} does not exist"), seen));
     }
+    Ok(())
+}
+
+fn check_declared(
+    member: &str,
+    observed: &ObservedStack,
+    cluster: &Observation,
+) -> Result<(), Issue> {
+    check_exists(member, observed)?;
     if cluster.forbidden.contains(member) {
         return Err(refusal(
             format!("The project may not use the member {member}"),

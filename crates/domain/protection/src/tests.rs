@@ -78,7 +78,6 @@ fn only_remote_repositories_without_a_password_are_accepted() {
         "local:/srv",
         "C:\\backups",
         "s3:",
-        "https://s3.example.net/homelab",
         "",
     ] {
         assert!(
@@ -87,6 +86,10 @@ fn only_remote_repositories_without_a_password_are_accepted() {
                 .contains("The repository is not remote"),
             "{local}"
         );
+    }
+    for url in ["https://s3.example.net/homelab", "http://nas:8000/"] {
+        let issues = read(&with_backup(url)).1;
+        assert!(issues.contains("The repository names no backend"), "{url}");
     }
     for leaking in [
         "rest:https://me:hunter2@nas/",

@@ -65,6 +65,10 @@ fn remote(text: &str, issues: &mut Vec<Issue>) -> Option<String> {
             .is_some_and(|(user, _)| user.contains(':') && !user.contains(":/"))
     };
     let (summary, detail) = match location {
+        None if text.starts_with("http://") || text.starts_with("https://") => (
+            "The repository names no backend",
+            "Put \"s3:\" before the URL of a bucket, or \"rest:\" before the URL of restic's REST server.".to_owned(),
+        ),
         None => (
             "The repository is not remote",
             format!("A local path would vanish with restic's container. Expected a repository that begins with one of {} and a colon, such as \"s3:https://s3.example.net/homelab\". For a folder of a NAS, add `nfs` or `smb`.", BACKENDS.join(", ")),

@@ -1,9 +1,9 @@
-//! `make test`: runs the unit tests beside the lints, and then the scenarios. CI then runs further scenarios in its spare
-//! time.
+//! `make test`: runs the unit tests beside the lints, then the scenarios, and then the tests of simulated agents. CI then
+//! runs further scenarios in its spare time.
 #![allow(clippy::print_stdout, reason = "this command prints its results")]
 
 use std::path::PathBuf;
-use std::process::Command;
+use std::process::{Command, Output};
 use std::thread;
 use std::time::Instant;
 
@@ -32,6 +32,12 @@ const TEST_BUILD: &[&str] = &["test", "--workspace", "--no-run", "--quiet"];
 
 const TESTS: &[&str] = &["test", "--workspace", "--no-fail-fast", "--quiet"];
 
+/// The test programs that run agents on the simulator. They need three quarters of the time of all unit tests.
+const SIMULATED: &[&str] = &["--test", "agent", "--test", "stories"];
+
+/// CI looks at its clock after this many simulated tests. A batch takes up to six minutes on two slow cores.
+const BATCH_SIZE: usize = 40;
+
 /// The arguments of cargo-deny. Only errors are logged, because warnings about duplicate crates would bury them.
 const DENY: &[&str] = &[
     "--log-level",
@@ -58,9 +64,12 @@ pub fn run(started_at: jiff::Timestamp) -> Result<u8> {
     runner
         .tally
         .add(&timed("cargo test --no-run", || cargo(TEST_BUILD))?);
+    let simulated = simulated_tests()?;
+    let mut others = [TESTS, &["--", "--exact"]].concat();
+    others.extend(simulated.iter().flat_map(|name| ["--skip", name]));
     // These finish before the first lab starts. A starved lab runs longer, and its daemons poll all that time.
     let tallies = thread::scope(|scope| {
-        let testing = scope.spawn(|| timed("cargo test", || cargo(TESTS)));
+        let testing = scope.spawn(|| timed("cargo test", || cargo(&others)));
         anyhow::Ok([
             timed("cargo fmt", || cargo(FORMAT))?,
             timed("cargo deny", || lint(Command::new(cargo_deny).args(DENY)))?,
@@ -74,12 +83,44 @@ pub fn run(started_at: jiff::Timestamp) -> Result<u8> {
     }
     runner.run(&scenarios::up_to(Tier::Test))?;
     runner.retry(budget)?;
+    runner.tally.add(&timed("simulated agents", || {
+        run_in_batches(&simulated, budget, cargo)
+    })?);
     if let Some(budget) = budget
         && !runner.has_failures()
     {
         use_spare_time(&mut runner, budget)?;
     }
     Ok(runner.finish(true))
+}
+
+/// Returns the names of the tests in [`SIMULATED`]. If they don't compile, the other tests report that.
+fn simulated_tests() -> Result<Vec<String>> {
+    let output = cargo_output(&[TESTS, SIMULATED, &["--", "--list"]].concat())?;
+    let list = String::from_utf8_lossy(&output.stdout);
+    let names = list.lines().filter_map(|line| line.strip_suffix(": test"));
+    Ok(names.map(str::to_owned).collect())
+}
+
+/// Runs the named tests until the budget is spent. The rest count as skipped.
+fn run_in_batches(
+    names: &[String],
+    budget: Option<Budget>,
+    mut cargo: impl FnMut(&[&str]) -> Result<Tally>,
+) -> Result<Tally> {
+    let mut tally = Tally::default();
+    for batch in names.chunks(BATCH_SIZE) {
+        if budget.is_some_and(Budget::is_spent) {
+            let (count, first) = (batch.len(), &batch[0]);
+            println!("SKIPPED {count} simulated tests, from {first} on: the time ran out.");
+            tally.skipped += count as u64;
+        } else {
+            let mut arguments = [TESTS, SIMULATED, &["--", "--exact"]].concat();
+            arguments.extend(batch.iter().map(String::as_str));
+            tally.add(&cargo(&arguments)?);
+        }
+    }
+    Ok(tally)
 }
 
 fn use_spare_time(runner: &mut Runner, budget: Budget) -> Result<()> {
@@ -152,23 +193,25 @@ fn lint(command: &mut Command) -> Result<Tally> {
     Ok(tally)
 }
 
-fn cargo(arguments: &[&str]) -> Result<Tally> {
+fn cargo_output(arguments: &[&str]) -> Result<Output> {
     let program = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-    let mut command = Command::new(program);
-    command
+    Command::new(program)
         .args(arguments)
         .current_dir(tofu::repository())
         .env("CARGO_TERM_COLOR", "never")
         // The message of a failed test is enough; a backtrace through the test harness adds nothing.
-        .env("RUST_BACKTRACE", "0");
-    let output = command
+        .env("RUST_BACKTRACE", "0")
         .output()
-        .with_context(|| format!("running cargo {}", arguments[0]))?;
+        .with_context(|| format!("running cargo {}", arguments[0]))
+}
+
+fn cargo(arguments: &[&str]) -> Result<Tally> {
+    let output = cargo_output(arguments)?;
     let mut tally = count(&String::from_utf8_lossy(&output.stdout));
     if !output.status.success() {
         println!(
             "cargo {} failed:\n{}",
-            arguments.join(" "),
+            arguments[0],
             without_progress(&combined_output(&output))
         );
         // After a compile, format or lint error, cargo reports no failed test. Count at least one failure.
@@ -218,6 +261,23 @@ mod tests {
     fn a_tool_that_could_be_installed_excuses_no_skip() {
         assert!(allowed_skips(true).is_empty());
         assert!(allowed_skips(false).contains(&Need::S3));
+    }
+
+    #[test]
+    fn simulated_tests_are_skipped_only_when_the_time_of_ci_is_spent() {
+        let names = Vec::from_iter((0..100).map(|number| format!("case{number}")));
+        for (minute, passed) in [(None, 100), (Some(81), 100), (Some(82), 0)] {
+            let cargo = |arguments: &[&str]| {
+                let cases = arguments.iter().filter(|one| one.starts_with("case"));
+                Ok(Tally {
+                    passed: cases.count() as u64,
+                    ..Tally::default()
+                })
+            };
+            let budget = minute.map(budget::tests::at_minute);
+            let tally = run_in_batches(&names, budget, cargo).expect("a tally");
+            assert_eq!((tally.passed, tally.skipped), (passed, 100 - passed));
+        }
     }
 
     #[test]

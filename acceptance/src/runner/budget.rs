@@ -9,7 +9,7 @@ use crate::scenario::{Need, Scenario, Tier};
 /// An extra scenario starts only if twice its declared time ends before this. Some machines are half as fast as others.
 const PLANNED_END: Duration = Duration::from_mins(72);
 
-/// The runner stops extra scenarios and retries at this time. CI ends a run after 90 minutes.
+/// At this time the runner stops extra scenarios and retries, and no more simulated tests start. CI ends a run after 90 minutes.
 const HARD_END: Duration = Duration::from_mins(82);
 
 #[derive(Clone, Copy, Debug)]
@@ -27,7 +27,7 @@ impl Budget {
         self.elapsed() + 2 * Duration::from_secs(scenario.seconds.into()) <= PLANNED_END
     }
 
-    pub(super) fn is_spent(self) -> bool {
+    pub fn is_spent(self) -> bool {
         self.elapsed() >= HARD_END
     }
 }
@@ -45,7 +45,7 @@ pub fn extras(mut scenarios: Vec<Scenario>, commit: &str) -> Vec<Scenario> {
 }
 
 #[cfg(test)]
-pub(super) mod tests {
+pub(crate) mod tests {
     use super::*;
 
     pub(in crate::runner) fn scenario(name: &'static str, seconds: u32) -> Scenario {
@@ -60,7 +60,7 @@ pub(super) mod tests {
         }
     }
 
-    pub(in crate::runner) fn at_minute(minute: u64) -> Budget {
+    pub(crate) fn at_minute(minute: u64) -> Budget {
         Budget {
             started_at: Timestamp::now() - Duration::from_mins(minute),
         }

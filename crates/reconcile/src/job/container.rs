@@ -8,7 +8,7 @@ use domain_fleet::store::private_network::Lease;
 use domain_spec::app::device::devices_of_profiles;
 use domain_spec::app::{AppSpec, Kind};
 use domain_spec::logs::LogId;
-use domain_workloads::render::{self, RenderContext, RootPool, root_disk};
+use domain_workloads::render::{self, RenderContext, root_disk};
 use domain_workloads::stack::apps;
 use incus::instance::{self, InstancePost, Source};
 use tokio::time::sleep;
@@ -101,11 +101,7 @@ async fn render_context(
         secrets: job.secrets.clone().unwrap_or_default(),
         // Omit `volatile.*` keys, because the run has already chosen its member.
         forbids_volatile: true,
-        root_disk: root_disk(
-            spec,
-            &of_profiles,
-            RootPool::Default(cluster.storage_pool()),
-        ),
+        root_disk: root_disk(spec, &of_profiles, cluster.root_pool(spec, stack)),
         target: render::Target::new(spec, &facts),
         stack: stack.cloned(),
         log_id: job

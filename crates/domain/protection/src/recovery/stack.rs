@@ -6,15 +6,17 @@
 use std::collections::BTreeSet;
 
 use domain_fleet::data::Activity;
+use domain_fleet::job::record::Run;
 use domain_fleet::observation::{Member, Observation, Status, Workload};
 use domain_fleet::store::entry::Entry;
 use domain_fleet::store::entry::relocation::Relocation;
 use domain_fleet::store::{AppRecord, Progress};
 use domain_fleet::unit::{Unit, UnitsByMember};
 use domain_fleet::view::FleetView;
-use domain_spec::app::{Strategy, VolumeClass};
+use domain_spec::app::{AppSpec, Strategy, VolumeClass};
 use domain_spec::image::supports_architecture;
 use domain_spec::stack::StackSpec;
+use domain_workloads::render::root::is_root;
 use domain_workloads::rollout::placement::{is_eligible, load};
 use domain_workloads::rollout::relocation::ties;
 
@@ -69,6 +71,12 @@ impl StackRecovery {
                 ));
             }
         }
+        for (spec, run) in runs_with_volumes(view, stack) {
+            let has_left = run.workload(view, spec.name.as_str()).is_some();
+            if !has_left && run.member.as_deref().is_some_and(is_fenced) {
+                workloads.push(run.instance.clone());
+            }
+        }
         let is_due = (home != to || !workloads.is_empty() || !apps.is_empty())
             && duty::is_own(view, &unit)
             && duty::blocker(view, &unit, Activity::Failover).is_none();
@@ -105,10 +113,10 @@ fn can_move(record: &AppRecord, workload: &Workload, pools: &BTreeSet<String>) -
 /// must be able to run twice, and must keep no volume attached.
 fn anchor<'a>(
     view: &'a FleetView<'_>,
-    unit: &Unit,
+    unit: &'a Unit,
     home: &str,
     pools: &BTreeSet<String>,
-) -> Option<&'a Workload> {
+) -> Option<&'a str> {
     let is_there = |one: &&Workload| one.member.as_deref() == Some(home);
     let of_app = |(app, record): (&str, &AppRecord)| {
         let spec = record.spec()?;
@@ -116,20 +124,32 @@ fn anchor<'a>(
         let mut workloads = view.apps.get(app)?.workloads.iter().filter(is_there);
         workloads.find(|one| !may_stay && !can_move(record, one, pools))
     };
-    let of_job = |(job, _): (&str, _)| {
-        let spec = view.fleet.jobs.get(job)?.spec()?;
-        let mounts_volumes = spec
-            .container()
-            .is_some_and(|one| !one.stack_volumes.is_empty());
-        view.jobs
-            .get(job)?
-            .workloads
-            .iter()
-            .find(is_there)
-            .filter(|_| mounts_volumes)
+    let of_job = |(spec, run): (&AppSpec, &'a Run)| {
+        let declares_root = spec.workload.devices.values().any(is_root);
+        (declares_root && run.member.as_deref() == Some(home)).then_some(run.instance.as_str())
     };
-    (view.fleet.apps_of(unit.name()).find_map(of_app))
-        .or_else(|| view.fleet.job_containers(unit).find_map(of_job))
+    let app = view.fleet.apps_of(unit.name()).find_map(of_app);
+    (app.map(|one| one.name.as_str()))
+        .or_else(|| runs_with_volumes(view, unit.name()).find_map(of_job))
+}
+
+/// Returns the runs whose containers have volumes of the stack attached. On an offline member, a container outlasts its run.
+fn runs_with_volumes<'a>(
+    view: &'a FleetView<'_>,
+    stack: &'a str,
+) -> impl Iterator<Item = (&'a AppSpec, &'a Run)> {
+    let specs = view.fleet.jobs_of(stack);
+    let with_volumes = specs.filter(|spec| !spec.stack_volumes.is_empty());
+    let of_job = |spec: &'a AppSpec| {
+        let job = spec.name.as_str();
+        let (runs, seen) = (&view.fleet.jobs.get(job)?.runs, view.jobs.get(job)?);
+        let exists = |run: &&Run| {
+            seen.unclear.contains(&run.instance) || seen.workload(&run.instance).is_some()
+        };
+        let runs = runs.current.iter().chain(&runs.last).chain(&runs.earlier);
+        Some(runs.filter(exists).map(move |run| (spec, run)))
+    };
+    with_volumes.filter_map(of_job).flatten()
 }
 
 /// Returns the member on which the stack restarts if `home` fails, or else why it must wait for that member.
@@ -148,7 +168,7 @@ pub(super) fn destination(
     let apps =
         Vec::from_iter(specs.filter_map(|spec| Some((spec, view.apps.get(spec.name.as_str())?))));
     if let Some(anchor) = anchor(view, &unit, home, &pools) {
-        return Err(format!("the root disk of {} is on {home}", anchor.name));
+        return Err(format!("the root disk of {anchor} is on {home}"));
     }
     let failed = view.members.iter().find(|one| one.name == home);
     let fits = |member: &&Member| {

@@ -7,6 +7,7 @@ use simulator::server::Fate;
 use tokio::time::sleep;
 
 use super::{fence, what_if};
+use crate::fixtures::jobs;
 use crate::fixtures::stacks::{app, apply_stack_in, names_in};
 use crate::moves::move_to;
 use crate::site::{Site, play, seconds};
@@ -102,6 +103,25 @@ fn a_stack_stays_together_if_its_member_returns_during_the_recovery() {
         site.control.bring_back(&home);
         sleep(seconds(300)).await;
         assert_ne!(expect_together(&site), home);
+    });
+}
+
+/// Incus starts no instance whose volume is attached to an instance on another member.
+#[test]
+fn an_interrupted_job_keeps_no_volume_of_its_stack_on_the_fenced_member() {
+    play(async {
+        let (site, home) = with_stack(db("v1")).await;
+        let dump = jobs::scheduled(jobs::stack_job("dump", 900, 0), "*/10 * * * *");
+        jobs::apply(&site.person(), &dump).await.expect("a job");
+        while site.control.program_starts().is_empty() {
+            sleep(seconds(5)).await;
+        }
+        let fates = what_if(&site, &home).await;
+        assert!(!fates.iter().any(|one| one.contains("waits")), "{fates:?}");
+        fail(&site, &home).await;
+        sleep(seconds(90)).await;
+        assert_ne!(expect_together(&site), home);
+        assert_eq!(site.instances_of("dump"), []);
     });
 }
 

@@ -35,7 +35,7 @@ const SIMULATOR: &str = "simulator";
 /// The cargo profile of the programs under test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Build {
-    /// For scenarios: it has debug assertions, and builds ten times as fast.
+    /// For scenarios: it checks for overflows, and builds ten times as fast.
     Debug,
     /// For benchmarks: the build of `make install`.
     Installed,

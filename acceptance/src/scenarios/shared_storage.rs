@@ -129,7 +129,9 @@ fn run(context: &Context, is_stack: bool) -> Result<()> {
             "{app} runs on m1 {:.0?} after the power cut",
             cut_at.elapsed()
         );
-        let row = machines.shell(1, &format!("incus exec {app}-g0 -- cat /data/row"))?;
+        // A stateless app may have a new generation.
+        let name = observer.only_workload(app)?.name;
+        let row = machines.shell(1, &format!("incus exec {name} -- cat /data/row"))?;
         ensure!(row.trim() == "kept", "the data of {app} is lost");
     }
     let history = ctl("history")?;

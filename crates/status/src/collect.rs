@@ -64,7 +64,7 @@ impl FleetStatus {
         let reboot = fleet
             .reboot
             .iter()
-            .filter(|_| fleet.rebooting().is_some())
+            .filter(|(_, record)| domain_automation::reboot::is_running(record, view))
             .map(|(_, record)| Change {
                 object: Object::Fleet.to_string(),
                 activity: domain_automation::reboot::note(record, view).summary,

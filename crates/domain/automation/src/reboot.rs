@@ -204,6 +204,12 @@ fn while_rebooting(
     }
 }
 
+/// Whether the round goes on, also between two members. Without an agent, a round ends with its command.
+pub fn is_running(record: &RebootRecord, view: &FleetView<'_>) -> bool {
+    !matches!(record.phase, Phase::Failed(_))
+        && (view.fleet.agent().is_some() || record.is_recent(view.now))
+}
+
 pub fn note(record: &RebootRecord, view: &FleetView<'_>) -> Finding {
     let finding = match &record.phase {
         Phase::Failed(error) => Finding {
@@ -213,7 +219,7 @@ pub fn note(record: &RebootRecord, view: &FleetView<'_>) -> Finding {
                 "Correct the cause, and run `homelabctl reboot`. The agent begins no round for 20 hours.",
             )
         },
-        _ if view.fleet.agent().is_none() && !record.is_recent(view.now) => Finding {
+        _ if !is_running(record, view) => Finding {
             reason: Some(STALLED.to_owned()),
             ..Finding::new(
                 "The rolling reboot has stopped",

@@ -5,6 +5,8 @@ use core::time::Duration;
 use domain_spec::app::{AppSpec, Replicas};
 use reconcile::context::Context;
 use reconcile::reboot::{self, RebootError};
+use reconcile::snapshot;
+use status::model::FleetStatus;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
@@ -48,6 +50,32 @@ pub(crate) async fn power_cycle(site: &Site, member: &str, time: Duration) {
     site.control.power_off(member);
     sleep(time).await;
     site.control.bring_back(member);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_round_is_a_running_change_also_between_two_members() {
+    let (site, changes) = (Site::with(&[]).await, async |site: &Site| {
+        let snapshot = snapshot::read(&site.cluster).await.expect("a snapshot");
+        let (view, report) = (snapshot.view("default"), site.report().await);
+        FleetStatus::new(&view, &report, String::new(), None).changes
+    });
+    let person = site.person();
+    let round = reboot_all(&site, &person, async |member| {
+        power_cycle(&site, member, seconds(30)).await;
+    });
+    let pause = async {
+        loop {
+            sleep(seconds(2)).await;
+            let fleet = site.fleet().await;
+            let mut records = fleet.reboot.iter();
+            if fleet.rebooting().is_none() && records.any(|(_, one)| one.previous.is_some()) {
+                break;
+            }
+        }
+        assert_eq!(changes(&site).await.len(), 1);
+    };
+    tokio::join!(round, pause).0.expect("a round");
+    assert!(changes(&site).await.is_empty());
 }
 
 #[tokio::test(start_paused = true)]

@@ -17,6 +17,10 @@ const STARTS_AT_ONCE: usize = 4;
 const COPIES_AT_ONCE: usize = 2;
 const COPY_ROUNDS: u32 = 3;
 
+/// Lets all containers of a member pass without a lease. Only the member's `nft -i` may change the owned table.
+const END_LEASES: &str = "nft delete table bridge homelab && if [ -p /run/homelab-nft ]; then \
+    echo 'flush set bridge homelab-owned guarded' >/run/homelab-nft && sleep 1; fi";
+
 /// The unit of the times in `/proc/PID/stat`.
 const TICK: Duration = Duration::from_millis(10);
 
@@ -115,13 +119,22 @@ pub(super) fn start(site: &Site, workloads: &[Value]) -> Result<Duration> {
         observer.set_instance_keys(&name, &json!({ "raw.lxc": others.join("\n") }))
     })?;
     for member in site.lab.members() {
-        member.run(&["nft", "delete table bridge homelab"], "")?;
+        member.run(&["sh", "-c", END_LEASES], "")?;
     }
     let since = Instant::now();
     for_each(workloads, STARTS_AT_ONCE, |workload| {
         observer.change_state(&text(&workload["name"]), &json!({ "action": "start" }))
     })?;
-    Ok(since.elapsed())
+    let took = since.elapsed();
+    for name in workloads.iter().map(|one| text(&one["name"])) {
+        let state = observer.instance_state(&name)?;
+        let addresses = state["network"]["eth0"]["addresses"].as_array();
+        ensure!(
+            addresses.is_some_and(|all| all.iter().any(|one| one["family"] == "inet")),
+            "{name} has no address, so its start has waited for DHCP and is no baseline"
+        );
+    }
+    Ok(took)
 }
 
 /// Runs `work` for each workload, on that many threads.

@@ -8,6 +8,7 @@ use anyhow::{Context as _, Result, ensure};
 
 use super::site::Site;
 use crate::lab::{Lab, POOL};
+use crate::pair::ClientCertificate;
 use crate::scenario::Context;
 use crate::tofu::repository;
 
@@ -37,6 +38,9 @@ fn apply(context: &Context, lab: &Lab, number: usize, text: &str) -> Result<()> 
     for name in adapt::required_variables(text) {
         // The value must be valid in a URL, because examples put passwords into URLs.
         workspace.set(&format!("TF_VAR_{name}"), "correct-horse");
+    }
+    for name in adapt::certificate_files(text) {
+        workspace.write(name, &ClientCertificate::new(2100)?.certificate)?;
     }
     workspace.run(&["get", "-no-color"])?.succeeded()?;
     let harms = [

@@ -1,6 +1,8 @@
 //! Adapts an example to a lab. It changes only the provider's endpoint, the LAN addresses, the module sources and the
 //! health window.
 
+use std::path::Path;
+
 use super::find::header;
 use crate::scenarios::docs::with_local_modules;
 
@@ -51,4 +53,11 @@ pub(super) fn required_variables(text: &str) -> impl Iterator<Item = &str> {
         let (name, body) = rest.split_once('"')?;
         (!body.contains("default ")).then_some(name)
     })
+}
+
+/// Returns the names of the certificates that the example reads from its folder.
+pub(super) fn certificate_files(text: &str) -> impl Iterator<Item = &str> {
+    let calls = text.split("file(\"").skip(1);
+    let names = calls.filter_map(|rest| rest.split('"').next());
+    names.filter(|name| Path::new(name).extension().is_some_and(|end| end == "crt"))
 }

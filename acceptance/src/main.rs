@@ -37,10 +37,9 @@ const USAGE: &str = "usage:
   acceptance soak chaos                           random operations and faults on three members;
                                                   reads CHAOS_SEED, CHAOS_MINUTES and CHAOS_EVENTS
   acceptance bench [NAME]...                      measure the product against baselines from the same run;
-                                                  names: start size seeds decide media join service rollout upgrade
-                                                  failover household copies plan scale create agent status-page tunnel
-                                                  agent-scale; household reads HOUSEHOLD_UNITS, HOUSEHOLD_PARTS and
-                                                  HOUSEHOLD_REST_MINUTES
+                                                  an unknown name prints all names; household reads
+                                                  HOUSEHOLD_UNITS, HOUSEHOLD_PARTS, HOUSEHOLD_COPY_MINUTES
+                                                  and HOUSEHOLD_REST_MINUTES
 ";
 
 #[derive(clap::Parser)]

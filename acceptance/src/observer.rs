@@ -174,6 +174,16 @@ impl Observer {
         self.get(&format!("/1.0/instances/{name}/state"))
     }
 
+    /// Returns the IPv4 address that the card `eth0` of an instance has now.
+    pub fn instance_address(&self, name: &str) -> Result<Ipv4Addr> {
+        let state = self.instance_state(name)?;
+        let addresses = state["network"]["eth0"]["addresses"].as_array();
+        let mut addresses = addresses.into_iter().flatten();
+        addresses
+            .find_map(|one| one["address"].as_str()?.parse().ok())
+            .with_context(|| format!("{name} has no address"))
+    }
+
     /// Returns the pid of a running instance's init process.
     pub fn pid(&self, name: &str) -> Result<u32> {
         let state = self.instance_state(name)?;

@@ -5,7 +5,7 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 use serde_json::json;
 
 use super::outage::outage;
@@ -112,11 +112,9 @@ fn launch_peer(site: &Site, case: &Case) -> Result<Client> {
     });
     let target = if case.members > 1 { "?target=m1" } else { "" };
     observer.post(&format!("/1.0/instances{target}"), &instance)?;
-    let state = observer.get("/1.0/instances/peer/state")?;
-    let address = state["network"]["eth0"]["addresses"][0]["address"].as_str();
-    let address = address.context("the peer has no address")?;
+    let address = observer.instance_address("peer")?.to_string();
     let (lan, member) = (site.lab.operator()?, site.lab.first().address());
-    let route = ["-n", lan, "route", "add", address, "via", member];
+    let route = ["-n", lan, "route", "add", &address, "via", member];
     process::run(&mut tool("ip", &route))?;
     Client::new(&site.lab, &format!("{address}:5432"))
 }

@@ -127,12 +127,8 @@ pub(super) fn start(site: &Site, workloads: &[Value]) -> Result<Duration> {
     })?;
     let took = since.elapsed();
     for name in workloads.iter().map(|one| text(&one["name"])) {
-        let state = observer.instance_state(&name)?;
-        let addresses = state["network"]["eth0"]["addresses"].as_array();
-        ensure!(
-            addresses.is_some_and(|all| all.iter().any(|one| one["family"] == "inet")),
-            "{name} has no address, so its start has waited for DHCP and is no baseline"
-        );
+        let address = observer.instance_address(&name);
+        address.context("a start has waited for DHCP, so it is no baseline")?;
     }
     Ok(took)
 }

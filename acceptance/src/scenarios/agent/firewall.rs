@@ -19,12 +19,8 @@ pub(super) fn isolation(context: &Context) -> Result<()> {
     let stack = stack + &web(1, VERSION_1, "").replace("\"web\"", "\"other\"");
     let site = Site::new(context, Lab::up_with("flush-stack", 1, Incus::V7)?, &stack)?;
     let process = site.observer.pid("web-g0")?;
-    let state = site.observer.instance_state("web-g0")?;
-    let address = state["network"]["eth0"]["addresses"][0]["address"].as_str();
-    let probe = format!(
-        "busybox ping -c 1 -W 3 {}",
-        address.context("web has no address")?
-    );
+    let address = site.observer.instance_address("web-g0")?;
+    let probe = format!("busybox ping -c 1 -W 3 {address}");
     let is_open = || exec_in(&site.observer, "other-g0", &probe).is_ok();
     let mut table = flush(&site)?;
     ensure!(!is_open(), "the flush has opened the stack");

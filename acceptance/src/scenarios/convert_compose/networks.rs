@@ -65,11 +65,8 @@ pub(super) fn run(context: &Context) -> Result<()> {
         "the LAN card has an address",
         Duration::from_secs(30),
         || {
-            let state = observer.instance_state(&workload)?;
-            address = state["network"]["eth0"]["addresses"][0]["address"]
-                .as_str()
-                .unwrap_or_default()
-                .to_owned();
+            let found = observer.instance_address(&workload);
+            address = found.map(|found| found.to_string()).unwrap_or_default();
             Ok(address.starts_with("10.99."))
         },
     )?;

@@ -224,7 +224,10 @@ fn expect_table(site: &Site, expected: &str) -> Result<()> {
         .member(&location.unwrap_or_default())
         .unwrap_or(site.lab.first());
     let (other, _) = site.run_of(&format!("other-{}", member.name()))?;
-    let [db_address, web_address] = [site.address_of(&db)?, site.address_of(&web)?];
+    let [db_address, web_address] = [
+        site.observer().instance_address(&db)?,
+        site.observer().instance_address(&web)?,
+    ];
     let ports = [
         format!("{db_address} 80"),
         format!("{web_address} 81"),

@@ -1,7 +1,5 @@
 //! Tests who reaches the unpublished ports of stacks and apps that share a bridge.
 
-use std::net::Ipv4Addr;
-
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 
@@ -78,7 +76,7 @@ fn play(context: &Context, incus: Incus) -> Result<()> {
     site.deploy(&hcl())?;
     site.incus(&format!("launch {VERSION_1} foreign --storage {POOL}"))?;
     site.until("the other instance has an address", || {
-        Ok(address(&site, "foreign").is_ok())
+        Ok(site.observer.instance_address("foreign").is_ok())
     })?;
     expect_table(&site, "by default")?;
 
@@ -120,16 +118,9 @@ fn remove_hook(site: &Site, workload: &str) -> Result<()> {
     site.observer
         .request("PATCH", &format!("/1.0/instances/{workload}"), Some(&patch))?;
     site.incus(&format!("restart {workload}"))?;
-    site.until("it has an address", || Ok(address(site, workload).is_ok()))
-}
-
-fn address(site: &Site, instance: &str) -> Result<Ipv4Addr> {
-    let state = site.observer.instance_state(instance)?;
-    let addresses = state["network"]["eth0"]["addresses"].as_array();
-    let mut addresses = addresses.into_iter().flatten();
-    addresses
-        .find_map(|one| one["address"].as_str()?.parse().ok())
-        .with_context(|| format!("{instance} has no address"))
+    site.until("it has an address", || {
+        Ok(site.observer.instance_address(workload).is_ok())
+    })
 }
 
 fn downloads(site: &Site, client: &str, endpoint: &str) -> bool {
@@ -145,14 +136,22 @@ fn downloads(site: &Site, client: &str, endpoint: &str) -> bool {
 }
 
 fn connects(site: &Site, client: &str, server: &str) -> Result<bool> {
-    Ok(downloads(site, client, &address(site, server)?.to_string()))
+    Ok(downloads(
+        site,
+        client,
+        &site.observer.instance_address(server)?.to_string(),
+    ))
 }
 
 fn expect_table(site: &Site, when: &str) -> Result<()> {
     let db = site.observer.only_workload("db")?.name;
     let mut endpoints = Vec::new();
     for server in SERVERS {
-        endpoints.push(address(site, &server.replace("db-g0", &db))?.to_string());
+        endpoints.push(
+            site.observer
+                .instance_address(&server.replace("db-g0", &db))?
+                .to_string(),
+        );
     }
     endpoints.push(format!("{}:8080", site.lab.first().address()));
     let row = |client: &str| {

@@ -1,7 +1,6 @@
 //! The fixture: members like IncusOS with the image mirror, and clients on the LAN.
 
 use std::fs;
-use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
@@ -143,18 +142,6 @@ impl Site {
         Ok(fs::read_to_string(
             self.workspace.folder().join("root.crt"),
         )?)
-    }
-
-    pub(super) fn address_of(&self, workload: &str) -> Result<Ipv4Addr> {
-        let state = self.observer().instance_state(workload)?;
-        let addresses = state["network"]["eth0"]["addresses"]
-            .as_array()
-            .into_iter()
-            .flatten();
-        let mut addresses = addresses.filter_map(|one| one["address"].as_str()?.parse().ok());
-        addresses
-            .next()
-            .with_context(|| format!("{workload} has no address"))
     }
 
     pub(super) fn restart_by_force(&self, workload: &str) -> Result<()> {

@@ -132,7 +132,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     ))?;
     ensure!(user == "user", "the app sees {user:?}");
 
-    let address = site.address_of(&before.0)?;
+    let address = site.observer().instance_address(&before.0)?;
     site.workspace
         .shell(&format!(
             "$CTL exec web -- nc -w 3 {address} 443 </dev/null"

@@ -1,6 +1,8 @@
 //! Tests names in stacks and the addresses of exclusive apps, with system containers on Incus 6.0.
 
-use anyhow::{Context as _, Result, ensure};
+use std::net::Ipv4Addr;
+
+use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 
 use super::super::{endpoint, exec_in, provider_for};
@@ -188,19 +190,11 @@ pub(super) fn kept_address(context: &Context) -> Result<()> {
 }
 
 /// Returns the IPv4 and MAC addresses that the running workload has.
-fn addresses(observer: &Observer) -> Result<(Value, Value)> {
-    let path = format!(
-        "/1.0/instances/{}/state",
-        observer.only_workload("keeper")?.name
-    );
-    let mut found = None;
+fn addresses(observer: &Observer) -> Result<(Ipv4Addr, Value)> {
+    let name = observer.only_workload("keeper")?.name;
     wait_until("the workload has an address", LONGEST_START, || {
-        let card = observer.get(&path)?["network"]["eth0"].take();
-        let mut all = card["addresses"].as_array().into_iter().flatten();
-        found = all
-            .find(|one| one["family"] == "inet")
-            .map(|one| (one["address"].clone(), card["hwaddr"].clone()));
-        Ok(found.is_some())
+        Ok(observer.instance_address(&name).is_ok())
     })?;
-    found.context("no address")
+    let mac = observer.instance_state(&name)?["network"]["eth0"]["hwaddr"].take();
+    Ok((observer.instance_address(&name)?, mac))
 }

@@ -105,6 +105,14 @@ async fn execute(
             .await,
             format!("could not restart {workload}"),
         ),
+        Task::DeleteHookRunner(name) => (
+            Box::pin(crate::networking::hooks::delete_runner(
+                &context.cluster,
+                &name,
+            ))
+            .await,
+            format!("deleting {name}"),
+        ),
         Task::Move { unit } => (
             Box::pin(moves::take_over(context, &unit)).await,
             format!("moving {unit}"),

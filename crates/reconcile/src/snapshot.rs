@@ -20,6 +20,7 @@ use domain_fleet::volume_scope::VolumeScope;
 use domain_protection::volume_findings::VolumeFindings;
 use domain_spec::app::key;
 use domain_spec::value::moment::Moment;
+use domain_workloads::networking::hook_runner;
 use domain_workloads::rollout::{Inputs, phase};
 use domain_workloads::service::routes;
 use futures_util::future::BoxFuture;
@@ -217,7 +218,9 @@ impl Snapshot {
                 !apps.contains_key(app.as_str()) && !jobs.contains_key(app.as_str())
             })
         });
+        let instances = self.listing.instances.iter();
         FleetView {
+            hook_runners: instances.filter(|one| hook_runner::is_idle(one)).collect(),
             fleet: &self.fleet,
             strays: strays.map(|one| one.name.as_str()).collect(),
             apps,

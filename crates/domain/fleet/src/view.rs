@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use domain_spec::value::moment::{InZone, Moment};
 
 use crate::health::HealthReport;
-use crate::observation::{Member, MemberStatus, Observation, Status};
+use crate::observation::{ListedInstance, Member, MemberStatus, Observation, Status};
 use crate::store::Fleet;
 use agents::Agents;
 
@@ -26,6 +26,8 @@ pub struct FleetView<'a> {
     pub jobs: BTreeMap<&'a str, Observation>,
     /// The orphaned instances: their config keys name an app that has no entry in the fleet project.
     pub strays: Vec<&'a str>,
+    /// The stopped helper instances that run start hooks on a member.
+    pub hook_runners: Vec<&'a ListedInstance>,
     /// The members; none where Incus is not clustered.
     pub members: &'a [Member],
     /// The members that run an older Incus than another member.

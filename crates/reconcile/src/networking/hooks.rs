@@ -11,6 +11,7 @@ use incus::instance::{self, InstancePost, Source};
 use tokio::time::sleep;
 
 use super::machine;
+use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::error::{Error, ignore_not_found};
@@ -91,28 +92,25 @@ pub(crate) async fn try_run(
         ..InstancePost::new(name, Source::Empty)
     };
     let create = || fence.finish(on(instance::create(&cluster.project, &post), member));
-    // Don't use the fence here, so that an agent that has lost its role meanwhile still deletes its runner.
-    let delete = async || {
-        ignore_not_found(
-            cluster
-                .client
-                .finish(instance::delete(&cluster.project, name))
-                .await,
-        )
-    };
     if let Err(error) = create().await {
         if !observe::has_any(cluster, core::slice::from_ref(name)).await? {
             return Err(error);
         }
         sleep(RUN_TIME).await;
-        delete().await?;
+        delete_runner(cluster, name).await?;
         create().await?;
     }
     let started = workload::start(fence, name).await;
     let log = lxc::of_start(cluster, name, Kind::Container).await;
-    delete().await?;
+    delete_runner(cluster, name).await?;
     match started {
         Err(error) if !hook_runner::has_finished(&log?) => Ok(Some(error)),
         _ => Ok(None),
     }
+}
+
+/// Uses no fence, so that an agent that has lost its role meanwhile still deletes its runner.
+pub(crate) async fn delete_runner(cluster: &Cluster, name: &str) -> Result<(), Error> {
+    let request = instance::delete(&cluster.project, name);
+    ignore_not_found(cluster.client.finish(request).await)
 }

@@ -5,7 +5,7 @@ use std::sync::mpsc;
 use domain_spec::app::{AppSpec, Placement};
 use futures_util::future::try_join_all;
 use judge::network::{check_names, check_unique};
-use reconcile::networking::private_network;
+use reconcile::networking::{hooks, private_network};
 use serde_json::Value;
 use simulator::server::Fate;
 use tokio::time::{Instant, sleep};
@@ -188,5 +188,25 @@ fn an_app_that_leaves_the_network_loses_its_name() {
         };
         site.apply(&alone).await.expect("a change");
         assert_eq!(addresses(), 0);
+    });
+}
+
+#[test]
+fn the_agent_deletes_the_hook_runner_of_a_killed_process() {
+    play(async {
+        let site = db_and_web().await;
+        let is_left =
+            || String::from_utf8_lossy(&site.control.instances()).contains("homelab-hook-");
+        site.deploy("agent", "v1").await;
+        // A refused delete leaves the runner behind, as a killed process would.
+        site.disturb_all("DELETE /1.0/instances/homelab-hook-", Fate::Refused("busy"));
+        let reloaded = hooks::reload(&site.person(), &Some("m1".to_owned())).await;
+        reloaded.expect_err("a refused delete");
+        site.disturb(|_, _| Fate::Answered);
+
+        sleep(seconds(60)).await;
+        assert!(is_left(), "a slow process may still need its runner");
+        sleep(seconds(120)).await;
+        assert!(!is_left());
     });
 }

@@ -40,6 +40,7 @@ impl Task {
                 ..
             }
             | Self::RecoverStack(_)
+            | Self::DeleteHookRunner(_)
             | Self::LookUp(_)
             | Self::Run(_) => (Some(SHORT_PAUSE), backoff),
             // Copies, backups and updates keep their retry delays in their own records.

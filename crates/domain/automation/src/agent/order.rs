@@ -84,6 +84,7 @@ impl Agent {
             | TaskKey::Collect
             | TaskKey::RestoreTest
             | TaskKey::Sweep
+            | TaskKey::HookRunners
             | TaskKey::Autostart
             | TaskKey::Lookups => true,
             TaskKey::Update(unit) => !unit.apps(view.fleet).is_empty(),

@@ -242,6 +242,7 @@ fn class(view: &FleetView<'_>, task: &Task, downtime: Downtime) -> Class {
         }
         | Task::CheckCopies
         | Task::Collect
+        | Task::DeleteHookRunner(_)
         | Task::LookUp(_)
         | Task::Update { .. } => Class::Background,
     }

@@ -59,6 +59,8 @@ pub enum TaskKey {
     RestoreTest,
     /// The clean-up after the CLI was killed during a restore test or `homelabctl files`.
     Sweep,
+    /// The clean-up after a process was killed while it ran hooks on a member.
+    HookRunners,
     /// The runs of a `homelab_job`.
     Run(String),
 }

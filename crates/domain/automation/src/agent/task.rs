@@ -41,6 +41,8 @@ pub enum Task {
     SyncNames(String),
     /// Repairs and probes the tunnels of a private network.
     CheckNetwork(String),
+    /// Deletes this helper instance, which an interrupted run of hooks has left.
+    DeleteHookRunner(String),
     /// Continues a move that its process has abandoned.
     Move {
         unit: Unit,

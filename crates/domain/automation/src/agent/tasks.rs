@@ -1,5 +1,6 @@
-//! Chooses the acting agent's tasks that belong to no single app: joins, reboots and the history.
+//! Chooses the acting agent's tasks that belong to no single app: joins, reboots, clean-ups and the history.
 
+use core::time::Duration;
 use std::collections::BTreeMap;
 
 use domain_fleet::store::join::JoinRecord;
@@ -13,6 +14,9 @@ use super::Agent;
 use super::order::{Order, Task};
 use super::schedule::{TaskKey, Version};
 use crate::reboot::may_begin_by_itself;
+
+/// A process needs its hook runner for seconds. One that stays this long has lost its process.
+const HOOK_RUNNER_TIME: Duration = Duration::from_secs(120);
 
 impl Agent {
     pub(super) fn task_orders(
@@ -50,6 +54,8 @@ impl Agent {
         tasks.extend(self.update_tasks(view));
         tasks.extend(self.job_tasks(view));
         tasks.extend(super::networks::tasks(view));
+        let hook_runner = self.hook_runner_task(view);
+        tasks.push((TaskKey::HookRunners, String::new(), hook_runner));
         tasks.push((TaskKey::Reboot, String::new(), self.reboot_task(view)));
         tasks.push((
             TaskKey::RebootCheck,
@@ -70,6 +76,15 @@ impl Agent {
             (key, order)
         };
         tasks.into_iter().map(order).collect()
+    }
+
+    fn hook_runner_task(&mut self, view: &FleetView<'_>) -> Option<Task> {
+        let mut orphans = view.hook_runners.clone();
+        orphans.retain(|one| {
+            let fact = format!("{} is left after {}", one.name, one.started_at);
+            self.timers.has_lasted(fact, HOOK_RUNNER_TIME)
+        });
+        Some(Task::DeleteHookRunner(orphans.first()?.name.clone()))
     }
 
     fn reboot_task(&mut self, view: &FleetView<'_>) -> Option<Task> {

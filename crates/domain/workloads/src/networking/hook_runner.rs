@@ -2,12 +2,15 @@
 //! last hook fails on purpose, which aborts the start.
 
 use domain_fleet::facts::Facts;
-use domain_fleet::helper::Helper;
+use domain_fleet::helper::{Helper, is_helper};
+use domain_fleet::observation::{ListedInstance, Power};
 use domain_spec::app::oci::raw_lxc;
 use domain_spec::hook::{Event, Hook, Script};
 use domain_spec::service::stable_hash;
 
 use crate::render::Rendered;
+
+const PREFIX: &str = "homelab-hook-";
 
 /// The exit code of the last hook.
 const DONE: &str = "86";
@@ -15,7 +18,14 @@ const DONE: &str = "86";
 /// Returns the helper instance's name. It is fixed for each member, so the next run deletes an instance that an
 /// interrupted run has left.
 pub fn name(member: &str) -> String {
-    format!("homelab-hook-{:08x}", stable_hash(member))
+    format!("{PREFIX}{:08x}", stable_hash(member))
+}
+
+/// Whether an instance is such a helper, and is not running its hooks now.
+pub fn is_idle(instance: &ListedInstance) -> bool {
+    instance.name.starts_with(PREFIX)
+        && instance.power == Power::Stopped
+        && is_helper(&instance.name, &instance.description)
 }
 
 pub fn render(member: &str, hooks: &[Hook], facts: &Facts) -> Rendered {

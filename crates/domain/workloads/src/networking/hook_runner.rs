@@ -21,7 +21,7 @@ pub fn name(member: &str) -> String {
     format!("{PREFIX}{:08x}", stable_hash(member))
 }
 
-/// Whether an instance is such a helper, and is not running its hooks now.
+/// Whether an instance is such a helper, and is stopped. A live process may still need it.
 pub fn is_idle(instance: &ListedInstance) -> bool {
     instance.name.starts_with(PREFIX)
         && instance.power == Power::Stopped

@@ -45,12 +45,11 @@ fn large_fleet(context: &Context) -> Result<()> {
     }
     let network = format!("/proc/{}/ns/net", agent.pid());
     let (_, page) = process::in_network(Path::new(&network), || {
-        Ok(http::ask(connect()?, ("GET", "/"), &[], &[])?)
+        let headers = [("Host", "localhost")];
+        Ok(http::ask(connect()?, ("GET", "/"), &headers, &[])?)
     })?;
-    ensure!(
-        String::from_utf8_lossy(&page).contains("299"),
-        "the page lacks an app"
-    );
+    let page = String::from_utf8(page)?;
+    ensure!(page.contains("many-299"), "the page lacks an app: {page}");
     // The pages of the program count once, for the agent.
     let memory = peak(agent.pid())? + mebibytes(page_pid(agent.pid())?, "status", "RssAnon:")?;
     println!("300 apps             the agent and its page need {memory:.1} MiB (aim: 25)");

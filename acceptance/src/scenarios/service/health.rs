@@ -20,6 +20,8 @@ const AIM: Duration = Duration::from_secs(40);
 const PATH: &str = "/cgi-bin/health";
 const SCRIPT: &str = r"#!/bin/sh\n[ ! -e /dev/sick ] || echo Status: 500 Sick\necho Content-Type: text/plain\necho\nbusybox hostname\n";
 
+const CHECK_FAILS: &str = "its http check fails";
+
 const DROP_FORWARDED: &str = "add table ip other; add chain ip other forward { type filter hook forward priority 0; policy drop; }";
 const REJECT_FORWARDED: &str = "add rule ip other forward reject";
 
@@ -138,13 +140,10 @@ resource "homelab_app" "web" {{
     }
 
     fn expect_report(&self, failed: &str, reason: &str) -> Result<()> {
+        // The address can leave first: the probe of a frozen program's endpoint gives up sooner than its check.
+        self.site.reports(CHECK_FAILS)?;
         let (is_fine, status) = self.site.try_ctl("status")?;
-        let words = [
-            &format!("Workload {failed}"),
-            "its http check fails",
-            reason,
-            "Since:",
-        ];
+        let words = [&format!("Workload {failed}"), CHECK_FAILS, reason, "Since:"];
         ensure!(
             !is_fine && words.iter().all(|word| status.contains(word)),
             "{failed}: {status}\n{}",

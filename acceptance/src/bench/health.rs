@@ -20,7 +20,7 @@ const APPS: usize = 100;
 /// The programs that replace the checked page. One never answers, and the other sends an endless error page.
 const FAULTS: [&str; 2] = ["exec sleep 8", "echo Status: 500; echo; exec cat /dev/zero"];
 
-/// The number of apps that one apply changes, so that each apply ends within the time limit of a command.
+/// The number of apps that one apply changes.
 const BATCH: usize = 25;
 
 /// Declares `count` apps, of which the first `tripled` have three replicas. All run on one member, so one agent has all
@@ -46,11 +46,15 @@ fn fleet(count: usize, tripled: usize) -> String {
 
 pub(super) fn run(context: &Context) -> Result<()> {
     let lab = Lab::up("bench-health", 3)?;
+    // The applies overload m1, which must not count as offline.
+    lab.set_offline_threshold(120)?;
     let proxies = count_requests(&lab)?;
     let wider = json!({ "config": { "ipv4.address": "10.77.0.1/22" } });
     lab.observer()
         .request("PATCH", &format!("/1.0/networks/{NETWORK}"), Some(&wider))?;
-    let site = Site::new(context, lab, &fleet(0, 0))?;
+    let mut site = Site::new(context, lab, &fleet(0, 0))?;
+    // Among 250 workloads, Incus needs many minutes for a batch.
+    site.workspace.set_timeout(Duration::from_secs(20 * 60));
     for count in (BATCH..=APPS).step_by(BATCH) {
         site.deploy(&fleet(count, 0))?;
     }

@@ -199,7 +199,7 @@ impl Collector<'_> {
         }
         if let Some(member) = fleet.rebooting().filter(|member| is_wanted(member))
             && !fleet.fences.contains_key(member)
-            && round.is_recent(self.now)
+            && round.blocks_member(fleet, self.now)
         {
             self.add(
                 State::MemberReboot,

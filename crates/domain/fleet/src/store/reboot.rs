@@ -64,6 +64,13 @@ impl RebootRecord {
         now.since(self.since) < PHASE_TIMEOUT
     }
 
+    /// Whether other operations wait for the rebooting member. A wrong clock can date the phase far ahead. A process
+    /// that takes the round corrects that date, but an orphaned record would block until then.
+    pub(crate) fn blocks_member(&self, fleet: &Fleet, now: Moment) -> bool {
+        let is_far_ahead = self.since.since(now) >= PHASE_TIMEOUT;
+        self.is_recent(now) && (!is_far_ahead || self.is_attended(fleet, now))
+    }
+
     /// The name in `reboot.<name>.r<N>`. A fleet has one round at a time.
     pub const NAME: &str = "members";
 
